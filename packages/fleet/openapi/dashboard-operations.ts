@@ -1,5 +1,5 @@
 import { FILTERS_OF_ROUTE, JOB_FILTERS, type JobFilterField } from "@mesh/views";
-import { list, type Operation, type Operations, object, ref } from "./operations.ts";
+import { list, type Operation, type Operations, object, ref, withLeftOut } from "./operations.ts";
 import type { Schema } from "./schemas.ts";
 
 const text: Schema = { type: "string" };
@@ -92,22 +92,30 @@ const SCHEDULES: Operations = {
     does: "Lists the problems that need attention",
     response: list(ref("Attention")),
   },
-  "POST /api/schedules/{name}/trigger": change("Starts a run now", object({ jobId: text }), {
-    scheduleKey,
-  }),
+  "POST /api/schedules/{name}/trigger": change(
+    "Creates a run, which waits for an active one unless the policy is `Allow`",
+    object({ jobId: text }),
+    {
+      scheduleKey,
+    },
+  ),
   "GET /api/schedules/{name}/backfill": {
-    does: "Lists the occurrences between two instants, both included, that have no run",
+    does: "Lists the occurrences between two instants, both included, that are known not to have run",
     query: { namespace, ...gaps },
     needs,
-    response: object({ occurrences: list(instant) }),
+    response: withLeftOut({ occurrences: list(instant) }),
   },
   "POST /api/schedules/{name}/backfill": {
-    ...change("Starts a run for each of those occurrences", object({ jobIds: list(text) }), gaps),
+    ...change(
+      "Creates a run for each of those occurrences",
+      withLeftOut({ jobIds: list(text) }),
+      gaps,
+    ),
     needs,
   },
   "POST /api/schedules/{name}/suspend": change("Suspends a schedule", object({}), { scheduleKey }),
   "POST /api/schedules/{name}/resume": change(
-    "Resumes a schedule; `catchUp` also runs missed occurrences",
+    "Resumes a schedule; `catchUp` also runs what came due while it was suspended",
     { type: "object", properties: { passedOver: ref("Interval") } },
     { scheduleKey, catchUp: { type: "boolean", default: false } },
   ),

@@ -61,6 +61,14 @@ export const object = (properties: Readonly<Record<string, Schema>>): Schema => 
   properties,
   required: Object.keys(properties),
 });
+/** The response of a backfill, or of its preview. */
+export const withLeftOut = (properties: Readonly<Record<string, Schema>>): Schema => ({
+  ...object(properties),
+  properties: {
+    ...properties,
+    leftOut: { ...ref("Interval"), description: "The occurrences that may have run already." },
+  },
+});
 const text: Schema = { type: "string" };
 const nextCursor: Schema = { ...text, description: "The `cursor` of the next page, if any." };
 const page = (item: Schema, more: Record<string, Schema> = {}): Schema => ({
@@ -145,12 +153,12 @@ const CRONJOBS: Operations = {
     response: ref("CronJobView"),
   },
   [`POST ${crons}/{name}/resume`]: {
-    does: "Resumes a CronJob; `catchUp` also runs missed occurrences",
+    does: "Resumes a CronJob; `catchUp` also runs what came due while it was suspended",
     body: requestSchema(resumeBody),
     response: ref("ResumeAnswer"),
   },
   [`POST ${crons}/{name}/trigger`]: {
-    does: "Starts a run now; the same `id` starts only one",
+    does: "Creates a run, which waits for an active one unless the policy is `Allow`; the same `id` creates only one",
     body: requestSchema(triggerBody),
     response: ref("CronJobView"),
   },

@@ -5,7 +5,7 @@ import {
   suspendAllBody,
   whyQuery,
 } from "../src/http/schemas.ts";
-import { items, list, type Operations, object } from "./operations.ts";
+import { items, list, type Operations, object, withLeftOut } from "./operations.ts";
 import { querySchemas, requestSchema, type Schema } from "./schemas.ts";
 
 const text: Schema = { type: "string" };
@@ -45,18 +45,18 @@ export const RECOVERY: Operations = {
     response: object({ why: text }),
   },
   [`GET ${cronJob}/backfill`]: {
-    does: "Previews a backfill: the occurrences without a run, both ends included",
+    does: "Previews a backfill: the occurrences that are known not to have run, both ends included",
     query: querySchemas(backfillQuery),
     needs: ["from", "to"],
-    response: object({ occurrences: list({ type: "integer" }) }),
+    response: withLeftOut({ occurrences: list({ type: "integer" }) }),
   },
   [`POST ${cronJob}/backfill`]: {
-    does: "Starts a run for each occurrence of the span that has none",
+    does: "Creates a run for each occurrence of the span that is known not to have run",
     body: requestSchema(backfillBody),
-    response: object({ jobIds: list(text) }),
+    response: withLeftOut({ jobIds: list(text) }),
   },
   "POST /v1/namespaces/{ns}/jobs/{name}/rerun": {
-    does: "Repeats a run, or any other Job, as a new Job",
+    does: "Repeats a run, any past occurrence by the name of its run, or any other Job, as a new Job",
     response: object({ jobId: text }),
   },
   "POST /v1/suspend-all": {

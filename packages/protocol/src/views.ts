@@ -29,6 +29,8 @@ export interface TaskView {
   readonly output?: string;
   /** Why the task has failed, or why it has no node yet. */
   readonly message?: string;
+  /** It waits for another run of its CronJob, which `message` names, and not for a node. */
+  readonly waitsForTurn?: true;
 }
 
 /** A chunk of a run's output. `number` counts from 0 for each run. */
@@ -60,6 +62,7 @@ export interface CronJobView {
 
 /** The runs that have not ended, of the CronJob with a name and of deleted ones that had it. */
 export interface ActiveRunsView {
+  /** The runs that have their turn, and then those that wait for it, in order. */
   readonly active: readonly ActiveRun[];
   /** No CronJob has the name now. */
   readonly isDeleted: boolean;
@@ -293,8 +296,12 @@ export interface ApplyEffects {
   readonly newOwner?: string;
   /** It was pruned, and continues with its history. */
   readonly isRestored?: true;
-  /** Past occurrences whose runs are created at once. */
+  /** The stored `startAt`, which stays because the manifest's moves with the clock. */
+  readonly keptStartAt?: string;
+  /** Past occurrences whose runs start at once. */
   readonly started?: Interval;
+  /** Past occurrences whose runs are created at once, and start one after another. */
+  readonly queued?: Interval;
   /** Past occurrences that stay due. */
   readonly held?: Interval;
   /** Past occurrences that the policies drop. */
@@ -307,7 +314,7 @@ export interface ApplyEffects {
 
 /** A CronJob that was resumed. */
 export interface ResumeAnswer extends CronJobView {
-  /** The skipped occurrences, including those that were held before the suspension. */
+  /** The skipped occurrences: those that came due during the suspension. */
   readonly passedOver?: Interval;
 }
 

@@ -12,11 +12,8 @@ export async function withActiveRuns(
     if (named.resource !== "cronjobs") return [named];
     const { context, name } = named;
     const { active, isDeleted } = await context.client.activeRuns(context.namespace, name);
-    // Waiting runs come first, so that none starts when the run before it is cancelled.
-    const ordered = active.toSorted(
-      (a, b) => +(b.status === "pending") - +(a.status === "pending"),
-    );
-    if (active.length > 0) return ordered.map(({ id }) => ({ context, name: id }));
+    // The last in line comes first, so that none starts when the run before it is cancelled.
+    if (active.length > 0) return active.toReversed().map(({ id }) => ({ context, name: id }));
     const help = isDeleted
       ? "it is deleted, so it creates no more runs"
       : `${context.lineFor(`suspend ${name}`)} stops its future runs`;

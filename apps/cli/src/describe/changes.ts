@@ -14,7 +14,7 @@ import { tableLines } from "../output/table.ts";
 import { fromNow, localText } from "../output/times.ts";
 import type { StepResult } from "../runtime/batch.ts";
 import type { Context } from "../runtime/command-context.ts";
-import { effectLines } from "./effects.ts";
+import { asApplied, effectLines } from "./effects.ts";
 import { planModule, staleLines, staleServices } from "./stale-services.ts";
 
 /** What changed, or would change: old and new values, and what follows from them. */
@@ -24,7 +24,8 @@ export function describeChanges(
   response: ApplyAnswer,
 ): StepResult {
   const { before, next, passedOver, effects, nodes, warnings } = response;
-  const changes = before === undefined ? [] : compareManifests(before, manifest).changes;
+  const applied = asApplied(manifest, response);
+  const changes = before === undefined ? [] : compareManifests(before, applied).changes;
   const notRestarted = nodes?.length ? staleServices(before, manifest) : [];
   const data = {
     ...(before === undefined ? {} : { changes }),

@@ -7,6 +7,7 @@ import { fieldLines, tableLines } from "../output/table.ts";
 import { bothTexts, localText, utcText, withLocalBounds } from "../output/times.ts";
 import type { Context } from "../runtime/command-context.ts";
 import { containerFields } from "./container.ts";
+import { NAMED_RUNS } from "./effects.ts";
 import { pauseText } from "./pause.ts";
 import { section } from "./section.ts";
 
@@ -50,7 +51,7 @@ export function cronJobLines(
         ...containerFields(view.jobTemplate, view.namespace),
         ["created", both(view.schedule.createdAt)],
         ["checkpoint", both(view.schedule.lastScheduleAt)],
-        ["active", view.active.map(({ id, status }) => `${id} (${status})`).join(", ") || "none"],
+        ["active", activeText(view)],
       ],
       paint,
     ),
@@ -93,4 +94,9 @@ export function decisionLines(
       .split("\n")
       .map((line) => `  ${details.find((more) => more.startsWith(line)) ?? line}`),
   ]);
+}
+
+function activeText({ active }: CronJobView): string {
+  const named = active.slice(0, NAMED_RUNS).map(({ id, status }) => `${id} (${status})`);
+  return [...named, ...(active.length > NAMED_RUNS ? ["and more"] : [])].join(", ") || "none";
 }

@@ -10,7 +10,10 @@ import type { Context } from "../runtime/command-context.ts";
 import { planModule } from "./stale-services.ts";
 
 /** The warnings that only the server can find. The others are shown with their files. */
-const SERVER_WARNING = /^(secret\.missing|node\.ahead|timing\.(run-|start-kept))/;
+const SERVER_WARNING = /^(secret\.missing|node\.ahead|timing\.run-)/;
+
+/** The most unfinished runs of a CronJob that are named. Its view lacks the end of a long line. */
+export const NAMED_RUNS = 10;
 
 export function effectLines(
   context: Context,
@@ -18,7 +21,10 @@ export function effectLines(
   { outcome, warnings, effects = {}, passedOver }: ApplyAnswer,
 ): readonly string[] {
   const warned = warnings
-    .filter(({ code }) => outcome !== "unchanged" && SERVER_WARNING.test(code))
+    .filter(
+      ({ code }) =>
+        code === "timing.start-kept" || (outcome !== "unchanged" && SERVER_WARNING.test(code)),
+    )
     .map(({ message, help }) => printable(`warning: ${message}; ${help}`));
   if (manifest.kind !== "CronJob") return warned;
   const { staysSuspended, isPaused, newOwner, isRestored, stopRunIds = [] } = effects;
@@ -29,25 +35,39 @@ export function effectLines(
     staysSuspended && `it stays suspended; write suspended: false, or run: ${resume}`,
     isPaused && "all schedules are paused, so nothing starts until they are resumed",
     occurrenceLine(effects.started, "starts at once", "start at once"),
+    occurrenceLine(effects.queued, "starts in its turn", "start in turn"),
     occurrenceLine(effects.held, "is left waiting", "are left waiting"),
     occurrenceLine(effects.dropped, "will not run"),
     occurrenceLine(passedOver, "will not run"),
     ...stopRunIds.map((id) => `the run ${id} is stopped`),
-    ...activeRunLines(context, effects.activeRuns ?? []),
+    ...activeRunLines(context, manifest.name, effects.activeRuns ?? []),
     ...warned,
   ];
   return lines.filter((line) => typeof line === "string");
 }
 
+/** The manifest as the server applies it, which keeps a `startAt` that moves with the clock. */
+export function asApplied(manifest: Manifest, { effects }: ApplyAnswer): Manifest {
+  const startAt = effects?.keptStartAt;
+  return manifest.kind === "CronJob" && startAt !== undefined ? { ...manifest, startAt } : manifest;
+}
+
 /** The runs that a deletion, a suspension or a new template leaves as they are. */
-export function activeRunLines({ lineFor }: Context, runs: readonly ActiveRun[]): string[] {
-  return runs
-    .filter(({ status }) => status !== "stopping")
-    .map(({ id, status }) => {
-      const what =
-        status === "pending" ? "a waiting run continues, and starts later" : "a run continues";
-      return `${what}; to stop it: ${lineFor(`cancel ${id}`)}`;
-    });
+export function activeRunLines(
+  { lineFor }: Context,
+  cronJob: string,
+  runs: readonly ActiveRun[],
+): string[] {
+  const continuing = runs.filter(({ status }) => status !== "stopping");
+  if (continuing.length > NAMED_RUNS) {
+    const cancel = lineFor(`cancel cronjob/${cronJob}`);
+    return [`more than ${NAMED_RUNS} runs continue, or start later; to stop them: ${cancel}`];
+  }
+  return continuing.map(({ id, status }) => {
+    const what =
+      status === "pending" ? "a waiting run continues, and starts later" : "a run continues";
+    return `${what}; to stop it: ${lineFor(`cancel ${id}`)}`;
+  });
 }
 
 /** The run-once containers that the module's nodes start. */

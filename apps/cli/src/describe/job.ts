@@ -1,5 +1,5 @@
 import { explainFailure, explainJobReason, type Task } from "@mesh/jobs";
-import type { EventView, JobView } from "@mesh/protocol";
+import type { EventView, JobView, TaskView } from "@mesh/protocol";
 import { formatDuration } from "@mesh/views";
 import { attemptColumns, attemptsText } from "../output/columns.ts";
 import { jobExitText } from "../output/exit-text.ts";
@@ -19,8 +19,7 @@ export function jobLines(
   details: {
     readonly output: string | undefined;
     readonly events: readonly EventView[];
-    /** The server's message about the last attempt, such as why no node takes it. */
-    readonly message: string | undefined;
+    readonly lastAttempt: TaskView | undefined;
   },
 ): readonly string[] {
   const { job } = view.state;
@@ -34,7 +33,7 @@ export function jobLines(
         ["namespace", job.namespace],
         ["id", job.id],
         ["status", job.status],
-        ["why", whyText(view, details.message)],
+        ["why", whyText(view, details.lastAttempt)],
         ["attempts", attemptsText(job)],
         ["last exit", jobExitText(view.state)],
         ...containerFields(job.spec, job.namespace),
@@ -66,11 +65,12 @@ export function outputLines(
   return (verbatim?.[stream] ? output : printable(output)).replace(/\n$/, "").split("\n");
 }
 
-/** The reason for a Job's status. `message` is the server's, about its last attempt. */
+/** The reason for a Job's status. The server's view of its last attempt says why that waits. */
 export function whyText(
   { state: { job, tasks } }: JobView,
-  message = "no ready node has capacity and matches its placement",
+  lastAttempt?: TaskView,
 ): string | undefined {
+  const { message = "no ready node has capacity and matches its placement" } = lastAttempt ?? {};
   switch (job.status) {
     case "failed": {
       const hadNoRetry = job.reason === "backoffLimit" && tasks.length === 1;
@@ -88,6 +88,7 @@ export function whyText(
     }
     case "pending": {
       if (job.suspendedAt !== undefined) return "it is suspended";
+      if (lastAttempt?.waitsForTurn) return message;
       const live = tasks.at(-1);
       if (live?.notBefore !== undefined)
         return `its next attempt waits until ${utcText(live.notBefore)}`;

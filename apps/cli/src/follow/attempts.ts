@@ -92,7 +92,7 @@ async function untilEnd(
 async function whyWaiting({ client, ask, signal }: Following, view: JobView) {
   const { id: job, namespace } = view.state.job;
   const [task] = await ask(() => client.tasks(namespace, { job, limit: 1 }), signal);
-  return whyText(view, task?.message);
+  return whyText(view, task);
 }
 
 /** Prints a notice about a Job on standard error, apart from its output. */

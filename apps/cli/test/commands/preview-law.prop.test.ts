@@ -58,6 +58,8 @@ const EVERY_EFFECT = [
     { ...COMMIT, edits: [{ concurrencyPolicy: "Supersede" }, { suspended: undefined }] },
     { ...COMMIT, edits: ["removed", "kept"], isRecursive: false },
     { ...COMMIT, edits: [{ concurrencyPolicy: "Queue" }, "kept"] },
+    { ...COMMIT, edits: [{ concurrencyPolicy: "Allow" }, "kept"] },
+    { ...COMMIT, edits: [{ concurrencyPolicy: "Replace" }, "kept"] },
   ],
 ];
 
@@ -79,6 +81,8 @@ function write(root: string, folder: Partial<Record<string, File>>): void {
 
 async function snapshot({ mesh: client }: Bench) {
   const [views, jobs] = [await client.cronJobs("default"), await client.jobs("default")];
+  const tasks = await client.tasks("default", { limit: 1000 });
+  const waiting = new Set(tasks.flatMap((one) => (one.waitsForTurn ? one.jobName : [])));
   const { cronJobs: owned } = await client.owners();
   const ledger = await client.runs({ namespace: "default", limit: 1000 });
   return (name: string) => {
@@ -94,6 +98,7 @@ async function snapshot({ mesh: client }: Bench) {
       isSuspended: view?.schedule.spec.suspended === true,
       command: view?.jobTemplate.command?.join(),
       owner: owned.find((one) => one.name === name)?.owner,
+      waiting,
       runs: new Set(runs.map(({ id }) => id)),
       active: runs.filter(({ completedAt }) => completedAt === undefined).map(({ id }) => id),
     };
@@ -118,11 +123,12 @@ function claimsOf(text: string, name: string) {
     staysSuspended: said.includes("stays suspended"),
     isTakenOver: said.includes("now belongs to the owner"),
     started: count("starts? at once"),
+    queued: count("starts? in (?:its )?turn"),
     isRestored: said.includes("pruned earlier"),
     dropped: count("will not run"),
     isHeld: count("(?:is|are) left waiting") > 0,
     stopped: ids(/the run (\S+) is stopped/g),
-    left: ids(/to stop it: mesh cancel (\S+)/g),
+    left: ids(/to stop (?:it|them): mesh cancel (\S+)/g),
   };
 }
 
@@ -165,15 +171,18 @@ it("a preview names every effect of its apply", { timeout: 600_000 }, async () =
           const isEdited = was.exists && is.exists && was.command !== is.command;
           const leavesRuns =
             isPruned || isEdited || (was.exists && is.isSuspended && !was.isSuspended);
+          const created = [...is.runs].filter((id) => !was.runs.has(id));
+          const left = leavesRuns ? was.active.filter((id) => is.active.includes(id)).sort() : [];
           const effects = {
             isPruned,
             staysSuspended: isRead && is.isSuspended && file?.suspended === undefined,
             isTakenOver: was.exists && is.exists && was.owner !== is.owner,
             isRestored: !was.exists && is.createdAt < bench.clock.now() - MINUTE,
             dropped: is.dropped - was.dropped,
-            started: [...is.runs].filter((id) => !was.runs.has(id)).length,
+            started: created.filter((id) => !is.waiting.has(id)).length,
+            queued: created.filter((id) => is.waiting.has(id)).length,
             stopped: was.active.filter((id) => !is.active.includes(id)).sort(),
-            left: leavesRuns ? was.active.filter((id) => is.active.includes(id)).sort() : [],
+            left: left.length > 10 ? [`cronjob/${name}`] : left,
           };
           const isUnread = commit.hasOwner && file !== undefined && !isRead;
           for (const preview of previews) {
@@ -202,7 +211,7 @@ it("a preview names every effect of its apply", { timeout: 600_000 }, async () =
   const numRuns = Number(process.env.FC_RUNS ?? 12);
   await fc.assert(property, { numRuns, examples: [EVERY_EFFECT as never] });
   expect([...seen].sort().join(" ")).toBe(
-    "dropped isHeld isPruned isRestored isTakenOver isUnread left started staysSuspended stopped",
+    "dropped isHeld isPruned isRestored isTakenOver isUnread left queued started staysSuspended stopped",
   );
 });
 

@@ -19,7 +19,7 @@ export async function effectsOf(
   fleet: Fleet,
   { manifest, edited, changes, newOwner }: Application,
 ): Promise<ApplyEffects | undefined> {
-  const { after, record, isRestored } = edited;
+  const { after, record, isRestored, warnings } = edited;
   const isChanged = record !== undefined && changes?.length !== 0;
   const preview = isChanged ? await fleet.scheduler.schedules.preview(record) : undefined;
   const { stopRunIds = [], isPaused, ...due } = preview ?? {};
@@ -34,6 +34,7 @@ export async function effectsOf(
     isPaused,
     newOwner,
     isRestored,
+    keptStartAt: warnings.some(({ code }) => code === "timing.start-kept") && after.startAt,
     ...due,
     stopRunIds: stopRunIds.length > 0 && stopRunIds,
     activeRuns: activeRuns.length > 0 && activeRuns,

@@ -48,7 +48,7 @@ export async function suspendCronJob(fleet: Fleet, namespace: string, name: stri
   return readCronJob(fleet, namespace, name);
 }
 
-/** Occurrences up to now are passed over, unless `catchUp` keeps them due. */
+/** What came due during the suspension is passed over, unless `catchUp` keeps it due. */
 export async function resumeCronJob(
   fleet: Fleet,
   namespace: string,
@@ -154,14 +154,14 @@ export function templateOf(name: string, template: JobTemplate): CronJobView["jo
   return { image, ...rest };
 }
 
-/** The runs of a schedule that have not ended. */
+/** The runs of a schedule that have not ended. Those that wait for their turn come last. */
 export async function activeRunsOf(
   { scheduler }: Fleet,
   record: ScheduleRecord,
   limit: number = SHOWN_WAITING,
 ): Promise<readonly ActiveRun[]> {
   const jobs = await scheduler.schedules.unfinishedRuns([record], limit);
-  return jobs.toSorted((a, b) => (a.id < b.id ? -1 : 1)).flatMap(activeOf);
+  return jobs.flatMap(activeOf);
 }
 
 function activeOf(job: StoredJob): readonly ActiveRun[] {

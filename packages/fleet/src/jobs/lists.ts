@@ -1,5 +1,5 @@
 import type { JobView, TaskView } from "@mesh/protocol";
-import { isDue, type JobFilter, type StoredJob } from "@mesh/scheduler/control-plane";
+import { isActive, isDue, type JobFilter, type StoredJob } from "@mesh/scheduler/control-plane";
 import * as v from "valibot";
 import {
   keyNumber,
@@ -64,18 +64,16 @@ export async function readTasks(
   const now = fleet.scheduler.now();
   const waiting = page.items.map(({ record }) => record).filter((record) => isDue(record, now));
   const why = await whyWaiting(fleet, [...new Set(waiting.map(({ work }) => work))]);
-  const turns = new Map<string, string | undefined>();
-  for (const { record } of page.items) {
-    turns.set(record.id, await fleet.scheduler.schedules.explainTurn(record));
-  }
+  const turns = await turnsOf(fleet, page.items);
   const tails = await outputTails(
     fleet,
     page.items.flatMap(({ task }) => task?.id ?? []),
   );
   const items = page.items.flatMap(({ record, attempt, task }) => {
     if (task === undefined) return [];
-    const wait = turns.get(record.id) ?? why.get(record.work)?.why;
-    const message = task.message ?? (task.actualStatus === "pending" ? wait : undefined);
+    const isPending = task.actualStatus === "pending";
+    const turn = isPending && waitsForTurn(record) ? turns.get(record.scheduleUid) : undefined;
+    const message = turn ?? task.message ?? (isPending ? why.get(record.work)?.why : undefined);
     const output = tails.get(task.id);
     return {
       namespace,
@@ -83,10 +81,28 @@ export async function readTasks(
       attempt,
       task,
       ...(message === undefined ? {} : { message }),
+      ...(turn === undefined ? {} : { waitsForTurn: true as const }),
       ...(output === undefined ? {} : { output }),
     };
   });
   return { ...page, items };
+}
+
+const waitsForTurn = (record: StoredJob): boolean =>
+  record.status === "pending" && !isActive(record);
+
+/** Why the waiting runs among these rows wait, by schedule, because all wait for the same run. */
+async function turnsOf(
+  { scheduler }: Fleet,
+  rows: readonly TaskRow[],
+): Promise<ReadonlyMap<string | undefined, string | undefined>> {
+  const turns = new Map<string | undefined, string | undefined>();
+  for (const { record } of rows) {
+    if (!waitsForTurn(record) || turns.has(record.scheduleUid)) continue;
+    const why = await scheduler.schedules.explainTurn(record);
+    turns.set(record.scheduleUid, why?.replace(record.id, "it"));
+  }
+  return turns;
 }
 
 /** An unreadable Job has a row without a task, so that a cursor can move past it. */

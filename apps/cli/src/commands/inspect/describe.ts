@@ -67,14 +67,16 @@ async function describe(
     case "jobs": {
       const job = await client.job(namespace, name);
       const [last] = await client.tasks(namespace, { job: job.state.job.id, limit: 1 });
-      const { output, message } = last ?? {};
+      const output = last?.output;
       const { id } = job.state.job;
       const events = await recentEvents(
         client,
         ({ subject, data }) => subject.kind === "job" && data?.jobId === id,
       );
       const data = { ...job, ...(output === undefined ? {} : { output }), events };
-      return show(context, data, () => jobLines(context, job, { output, events, message }));
+      return show(context, data, () =>
+        jobLines(context, job, { output, events, lastAttempt: last }),
+      );
     }
     case "cronjobs": {
       const cronJob = await client.cronJob(namespace, name);

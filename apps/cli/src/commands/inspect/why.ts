@@ -102,7 +102,7 @@ async function showJob(context: Context, view: JobView): Promise<void> {
   const { client, namespace } = context;
   const { job } = view.state;
   const [last] = await client.tasks(namespace, { job: job.id, limit: 1 });
-  const why = whyText(view, last?.message);
+  const why = whyText(view, last);
   const { scheduleName, origin } = view.origin ?? {};
   const asked =
     scheduleName === undefined || origin === "schedule"

@@ -167,7 +167,7 @@ async function pruneOthers(
   return pruned.map((name) => {
     const activeRuns = views.get(name)?.active ?? [];
     const effects = activeRuns.length > 0 && { effects: { activeRuns } };
-    const lines = activeRunLines(context, activeRuns).map((line) => `  ${line}`);
+    const lines = activeRunLines(context, name, activeRuns).map((line) => `  ${line}`);
     return {
       data: { name: `cronjob/${name}`, outcome: "pruned", ...(dryRun && { dryRun }), ...effects },
       lines: [

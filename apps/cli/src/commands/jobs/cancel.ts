@@ -21,7 +21,10 @@ export function addCancelCommand(program: Command, surroundings: Surroundings): 
   program
     .command("cancel")
     .description("Cancel Jobs without retrying them, or the runs of scheduled steps")
-    .argument("<job...>", "Jobs, cronjob/NAME for its active runs, or a step as MODULE/CONTAINER")
+    .argument(
+      "<job...>",
+      "Jobs, cronjob/NAME for its unfinished runs, or a step as MODULE/CONTAINER",
+    )
     .option("--node <node>", "the node of a step that runs on several")
     .addHelpText(
       "after",

@@ -132,7 +132,7 @@ async function deleteOne(context: Context, { resource, name }: Target): Promise<
       // A CronJob that cannot be read must still be deletable.
       const { active } = await client.cronJob(namespace, name).catch(() => ({ active: [] }));
       await client.deleteCronJob(namespace, name);
-      return [done, ...activeRunLines(context, active).map((line) => `  ${line}`)];
+      return [done, ...activeRunLines(context, name, active).map((line) => `  ${line}`)];
     }
     case "modules":
       await client.deleteModule(name);

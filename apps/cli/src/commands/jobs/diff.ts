@@ -2,7 +2,7 @@ import { compareManifests, type Manifest } from "@mesh/declaration";
 import { formatManifestYaml } from "@mesh/declaration/yaml";
 import { type ApplyAnswer, type CronJobView, isApiError } from "@mesh/protocol";
 import type { Command } from "commander";
-import { activeRunLines, effectLines, runOnceLines } from "../../describe/effects.ts";
+import { activeRunLines, asApplied, effectLines, runOnceLines } from "../../describe/effects.ts";
 import { type StaleService, staleLines, staleServices } from "../../describe/stale-services.ts";
 import { CommandError } from "../../errors/command-error.ts";
 import { failureOf, isNotFound } from "../../errors/report.ts";
@@ -121,7 +121,8 @@ async function compare(
   }
   try {
     const answer = await client.applyCronJob(namespace, manifest, { preview: true, owner });
-    return { ...compared, answer, notes: effectLines(context, manifest, answer) };
+    const notes = effectLines(context, manifest, answer);
+    return { ...compared, manifest: asApplied(manifest, answer), answer, notes };
   } catch (error) {
     if (!isApiError(error) || error.error.code === "shape.unknown-key")
       return comparisonFailed(error);
@@ -192,7 +193,9 @@ function removalLines(context: Context, view: CronJobView): readonly string[] {
     paint(`--- ${manifestName(manifest)} on the server`, "bold"),
     paint("+++ /dev/null", "bold"),
     ...lineDiff(formatManifestYaml(manifest), "").map((line) => paintDiff(line, paint)),
-    ...activeRunLines(context, view.active).map((line) => paint(line, "yellow")),
+    ...activeRunLines(context, view.schedule.spec.name, view.active).map((line) =>
+      paint(line, "yellow"),
+    ),
   ];
 }
 

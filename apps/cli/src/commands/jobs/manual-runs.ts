@@ -59,7 +59,9 @@ function addTrigger(program: Command, surroundings: Surroundings): void {
       const message = `cronjob/${name} triggered: job/${run}`;
       if (wait) return runToEnd(context, start, { onSignal, announce: () => message });
       const made = nameOfJob(await start());
-      show(context, { ...made, cronjob: name }, () => [message]);
+      const [attempt] = await client.tasks(namespace, { job: run, limit: 1 });
+      const turn = attempt?.waitsForTurn ? [`  ${attempt.message}`] : [];
+      show(context, { ...made, cronjob: name }, () => [message, ...turn]);
     });
 }
 
@@ -95,13 +97,13 @@ function addRerun(program: Command, surroundings: Surroundings): void {
 function addBackfill(program: Command, surroundings: Surroundings): void {
   program
     .command("backfill")
-    .description("Start a run for each past occurrence of a CronJob that has none")
+    .description("Run each past occurrence of a CronJob that is known not to have run")
     .argument("<cronjob>", "the CronJob's name")
     .requiredOption("--from <time>", "start time, as 12h, yesterday, 02:00 or RFC 3339")
     .option("--to <time>", "end time, inclusive", "now")
     .option(
       "--missed-only",
-      "exclude occurrences skipped by a policy, a suspension or an edit",
+      "exclude occurrences skipped by a policy, a suspension or a prune",
       false,
     )
     .option("--before-creation", "include occurrences before the CronJob was created", false)
