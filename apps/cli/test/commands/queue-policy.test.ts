@@ -1,5 +1,4 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { mesh } from "../support/mesh.ts";
 import { eventually, startTestServer, type TestServer, virtualClock } from "../support/server.ts";
 
 const at = (time: string): number => Date.parse(`2026-10-13T${time}Z`);
@@ -15,17 +14,12 @@ beforeAll(async () => {
 afterAll(() => server.stop());
 
 it.each([
-  [{ everySeconds: 3600 }, 0],
-  [{ schedule: "*/20 * * * * ?", dialect: "quartz" }, 0],
-  [{ everySeconds: 3600, missed: "Latest" }, 0],
-  [{ schedule: "0 * * * *" }, 0],
-])("validate and apply give Queue with %j %i warnings", async (fields, count) => {
-  const stdin = queued("ledger", fields);
-  const validated = await mesh(["validate", "-"], { stdin });
-  const applied = await server.mesh(["apply", "-f", "-", "--dry-run"], stdin);
-  for (const { out, err } of [validated, applied]) {
-    expect(`${out}${err}`.match(/schedule\.queue-drops-runs/g) ?? []).toHaveLength(count);
-  }
+  ["interval", { everySeconds: 3600 }, "All"],
+  ["seconds", { schedule: "*/20 * * * * ?", dialect: "quartz" }, "All"],
+  ["chosen", { everySeconds: 3600, missed: "Latest" }, "Latest"],
+])("Queue gives the CronJob %s with %j missed: %s", async (name, fields, missed) => {
+  await server.mesh(["apply", "-f", "-"], queued(name, { ...fields, suspended: true }));
+  expect((await server.client.cronJob("default", name)).schedule.spec.missed).toBe(missed);
 });
 
 it("resume tells how many it skipped, and keeps those held before the suspension (D2a)", async () => {

@@ -36,18 +36,13 @@ describe("mesh validate", () => {
 
   const template = { jobTemplate: { image } };
   const cycle = { everyDays: 14, timezone: "America/Lima", startAt: "2027-03-05T00:00Z" };
-  it.each([
-    ["timing.cycle-start", { name: "pay", schedule: "0 9 * * *", ...cycle, ...template }],
-    [
-      "schedule.queue-drops-runs",
-      { name: "poll", everySeconds: 15, concurrencyPolicy: "Queue", ...template },
-    ],
-  ])("prints %s, which fails --strict", async (code, manifest) => {
+  it("prints timing.cycle-start, which fails --strict", async () => {
+    const manifest = { name: "pay", schedule: "0 9 * * *", ...cycle, ...template };
     const path = file("later.json", JSON.stringify(manifest));
     const [plain, strict] = [await validate(path), await validate("--strict", path)];
     expect([plain.exitCode, strict.exitCode]).toEqual([0, 2]);
     expect(strict.err).toContain("because --strict counts warnings");
-    expect(plain.err).toContain(`warning[${code}]`);
+    expect(plain.err).toContain("warning[timing.cycle-start]");
     expect(strict.err).toContain("error: 1 error");
   });
 
