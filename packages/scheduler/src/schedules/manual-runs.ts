@@ -134,8 +134,9 @@ async function occurrenceOf(
   const span = { since: at, until: at };
   const rows = await store.listRuns({ scheduleUid: schedule.uid, ...span, limit: 100 });
   const state = stateOf(schedule);
+  const hasBegun = at > state.createdAt || state.spec.startAt !== undefined;
   const isDecided =
-    at <= baseOf(state) && id === occurrenceName(schedule.name, at) + secondsSuffix(at);
+    hasBegun && at <= baseOf(state) && id === occurrenceName(schedule.name, at) + secondsSuffix(at);
   const occurs = isDecided && timetable(state.spec, { zones }).first(at - 1, at) === at;
   if (!occurs && !rows.some(({ row }) => row.jobId === id)) throw unknown;
   return { schedule, at };

@@ -7,14 +7,9 @@ import { summaryOf } from "../../src/inspect/views.ts";
 import { recordOfJob } from "../../src/jobs/enqueue.ts";
 import type { Handler } from "../../src/model/handler.ts";
 import type { JobRecord, LedgerRecord, ScheduleFacts } from "../../src/model/records.ts";
+import { backfill, withoutRun } from "../../src/schedules/backfill.ts";
 import { applySchedule, removeSchedule, resume, suspend } from "../../src/schedules/edit.ts";
-import {
-  backfill,
-  repeatJob,
-  rerunJob,
-  trigger,
-  withoutRun,
-} from "../../src/schedules/manual-runs.ts";
+import { repeatJob, rerunJob, trigger } from "../../src/schedules/manual-runs.ts";
 import { passOnce, virtualWorker } from "../../src/service/run-once.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import type { Trouble } from "../../src/stores/listing.ts";
@@ -280,7 +275,9 @@ export function attentionContract(name: string, make: () => Promise<StoreUnderTe
       await until(6);
       const span = { from: noon + MINUTE, to: noon + 10 * MINUTE };
       const minutes = async (only?: "missed") =>
-        (await withoutRun(runtime, key, { ...span, only })).map((at) => (at - noon) / MINUTE);
+        (await withoutRun(runtime, key, { ...span, only })).occurrences.map(
+          (at) => (at - noon) / MINUTE,
+        );
       expect(await minutes()).toEqual([2, 3, 4, 5]);
       expect(await minutes("missed")).toEqual([4, 5]);
       const made = await backfill(runtime, key, { ...span, only: "missed" }, "a");

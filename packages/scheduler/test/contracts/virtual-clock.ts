@@ -192,7 +192,7 @@ export function virtualClockContract(name: string, make: MakeStore): void {
       return { ...world, service, ids, batches, oneByOne: ids.map((id) => [id]) };
     }
 
-    it.each(["Queue", "Skip", "Supersede", "Forbid"])(
+    it.each(["Queue", "Skip", "Supersede", "Forbid", "Replace"])(
       "under %s runs one by one",
       async (policy) => {
         const { batches, oneByOne } = await backfilled({ concurrencyPolicy: policy });
@@ -200,8 +200,8 @@ export function virtualClockContract(name: string, make: MakeStore): void {
       },
     );
 
-    it.each(["Allow", "Replace"])("under %s runs all at once", async (concurrencyPolicy) => {
-      const { batches, ids } = await backfilled({ concurrencyPolicy });
+    it("under Allow runs all at once", async () => {
+      const { batches, ids } = await backfilled({ concurrencyPolicy: "Allow" });
       expect(await batches()).toEqual([ids]);
     });
 
@@ -241,9 +241,14 @@ export function virtualClockContract(name: string, make: MakeStore): void {
     );
 
     it("is released whole, however long, when the policy becomes Allow", async () => {
-      const { service, batches, ids } = await backfilled({}, 150);
+      const { service, ids } = await backfilled({}, 150);
       await service.apply(hourly);
-      expect(await batches()).toEqual([ids]);
+      // No run ends meanwhile, so none has waited for another.
+      const claimed: string[] = [];
+      for (let jobs = await service.claim(); jobs.length > 0; jobs = await service.claim()) {
+        claimed.push(...jobs.map(({ id }) => id));
+      }
+      expect(claimed).toEqual(ids);
     });
 
     it("lets a due occurrence go first, and its wait counts towards no deadline", async () => {
@@ -256,7 +261,7 @@ export function virtualClockContract(name: string, make: MakeStore): void {
     it("explains why a run waits, skips a cancelled one, and queues a rerun", async () => {
       const { service, batches, ids } = await backfilled({});
       const why = await service.why("hourly", { at: "2026-10-13T00:00Z" });
-      expect(why).toContain("it waits for the other runs of its schedule");
+      expect(why).toContain(`it waits for its turn after ${ids[0]}`);
       await service.cancel(ids[1] as string);
       const again = await service.rerun(ids[0] as string);
       expect(await batches()).toEqual([[ids[0]], [ids[2]], [again]]);
