@@ -122,6 +122,7 @@ async function play(scenario: Scenario, policy: (typeof POLICIES)[number], store
     }[action]();
     await sleep(waitSeconds * 1000);
   }
+  await client.backfill("s", { from: createdAt, to: Date.now() });
   // A last edit leaves the schedule only what it owes.
   await midSecond();
   change({});
@@ -173,7 +174,7 @@ it.each(CASES)(
       const isKept = policy === "Allow" || policy === "Forbid" || policy === "Queue";
       const dropped = owed.filter((at) =>
         isKept
-          ? !ran.includes(at)
+          ? !starts.some((start) => start.at === at && /s-\d/.test(start.run))
           : rows.some((row) => row.outcome === "expire" && +row.firstAt <= at && at <= +row.lastAt),
       );
       expect(dropped, "dropped").toEqual([]);
