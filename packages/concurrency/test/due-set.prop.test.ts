@@ -45,7 +45,7 @@ describe.each([...POLICIES, undefined])("under the policy %s", (policy) => {
     fc.assert(law, { numRuns: 200 });
   });
 
-  it("no occurrence is lost beside a backfill (D10)", () => {
+  it("Skip and Supersede act as Queue beside a backfill (D10)", () => {
     const keepsPolicy = [undefined, "Allow", "Replace", "Forbid"].includes(policy);
     strictEqual(policyBesideRequestedRun(policy), keepsPolicy ? policy : "Queue");
   });

@@ -10,6 +10,8 @@ import { MINUTE } from "../model/window.ts";
 const TOLERATED_OCCURRENCES = 5;
 const MIN_TOLERANCE_MS = 5 * MINUTE;
 const MAX_TOLERANCE_MS = 60 * MINUTE;
+/** A run for which other runs wait has a successor at most this long after its start. */
+const MAX_TURN_MS = 1440 * MINUTE;
 
 /**
  * The instant from which an active run of a schedule counts as taking too long, under any policy.
@@ -17,6 +19,7 @@ const MAX_TOLERANCE_MS = 60 * MINUTE;
  * after the successor, but at least 5 and at most 60 minutes after it. With `deadlineAt`, the
  * result is at least 5 minutes after that deadline.
  *
+ * With `isAwaited`, other runs wait for their turn, so the successor is at most a day after the start.
  * Suspension and `endAt` are ignored. `undefined` if the run has no successor.
  *
  * @example
@@ -27,6 +30,7 @@ export function overrunAt(
   options: {
     readonly startedAt: Instant;
     readonly deadlineAt?: Instant | undefined;
+    readonly isAwaited?: boolean | undefined;
     readonly zones?: ZoneSource | undefined;
   },
 ): Instant | undefined {
@@ -34,8 +38,11 @@ export function overrunAt(
   const startedAt = checkInstant(options?.startedAt, "startedAt");
   const { deadlineAt, zones } = options;
   const occurrences = timetable({ ...state.spec, endAt: undefined }, { zones });
-  const successorAt = occurrences.first(startedAt - offsetMs);
-  if (successorAt === undefined) return undefined;
+  const successorAt = Math.min(
+    occurrences.first(startedAt - offsetMs) ?? Infinity,
+    options.isAwaited ? startedAt + MAX_TURN_MS : Infinity,
+  );
+  if (successorAt === Infinity) return undefined;
   const latestAt = successorAt + MAX_TOLERANCE_MS;
   const later = occurrences.between(successorAt, latestAt, TOLERATED_OCCURRENCES);
   const toleratedAt = later[TOLERATED_OCCURRENCES - 1] ?? latestAt;

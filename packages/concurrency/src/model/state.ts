@@ -18,7 +18,7 @@ export interface ScheduleState {
   readonly effectiveFrom?: Instant;
   /** The occurrences up to `effectiveFrom` that are still due, oldest first. */
   readonly backlog?: readonly Period[];
-  /** When it was suspended. A resume passes over only what came due since. */
+  /** When the schedule was suspended. A resume passes over only what came due since. */
   readonly suspendedAt?: Instant;
   /** The occurrences up to this instant had come due when an edit changed `spreadSeconds`. */
   readonly dueThrough?: Instant;

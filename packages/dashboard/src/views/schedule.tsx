@@ -26,8 +26,8 @@ import { clock, DAY, dateTime, fromNow, seconds, shortDay, viewerZone } from "..
 /** What happens to an occurrence that comes due while a run is active. */
 const POLICIES: Readonly<Record<string, string>> = {
   Allow: "Runs may overlap.",
-  Forbid: "While a run is active, the next ones wait, and then start together.",
-  Replace: "A new run replaces one that is active.",
+  Forbid: "While a run is active, the next ones wait, and then start one at a time.",
+  Replace: "A new run deletes one that is active, and waits until it has stopped.",
   Skip: "While a run is active, new occurrences are skipped.",
   Queue: "Runs are queued and start one at a time.",
   Supersede: "A new run stops one that is active, and waits until it has stopped.",

@@ -18,7 +18,9 @@ const MAX_SCHEDULES = 1_000;
 /** `overrunAt` allows every run at least this long. */
 const MIN_OVERRUN_MS = 5 * 60_000;
 
-type Schedule = Pick<BlockedSchedule, "uid" | "namespace" | "name" | "state">;
+type Schedule = Pick<BlockedSchedule, "uid" | "namespace" | "name" | "state"> & {
+  readonly blockedBy?: string | undefined;
+};
 
 /** Since when a run is in the way, and the incident, once that is due for a notification. */
 interface Blockage {

@@ -97,7 +97,7 @@ export interface ScheduleCalls {
   backfill(schedule: string, options: BackfillQuery): Promise<WithLeftOut<string>>;
   /** Suspends a schedule until `resume`. Existing runs continue. */
   suspend(schedule: string, options?: ScheduleScope): Promise<void>;
-  /** Resumes a schedule. Returns what came due meanwhile and is skipped, unless `catchUp` keeps them due. */
+  /** Resumes a schedule. Returns what came due meanwhile and is skipped, unless `catchUp` keeps it due. */
   resume(
     schedule: string,
     options?: ScheduleScope & { readonly catchUp?: boolean | undefined },

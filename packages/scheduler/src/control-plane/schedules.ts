@@ -183,7 +183,8 @@ export interface MonitoringOperations {
     readonly createdBy: Instant;
     readonly limit: number;
   }): Promise<
-    readonly (Omit<ScheduleSummary, "wakeAt" | "problem"> & { readonly jobId: string })[]
+    readonly (Omit<ScheduleSummary, "wakeAt" | "problem"> &
+      Pick<ScheduleRecord, "blockedBy"> & { readonly jobId: string })[]
   >;
   /** Lists a schedule's skipped, superseded and missed occurrences, oldest first. */
   missed(

@@ -170,7 +170,8 @@ function scheduleStatements(database: SqlDialect) {
       order by base_at limit $1`,
 
     /** $1 created by, $2 limit. It reads only Jobs that are on a worker or were requeued. */
-    oldestRuns: `select s.uid, s.namespace, s.name, s.state, picked.id as "jobId"
+    oldestRuns: `select s.uid, s.namespace, s.name, s.state, s.blocked_by as "blockedBy",
+        picked.id as "jobId"
       from (
         select schedule_uid, id, created_at,
           row_number() over (partition by schedule_uid order by created_at, id) as position

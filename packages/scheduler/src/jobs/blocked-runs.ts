@@ -1,6 +1,6 @@
 import type { Decision, ScheduleState, TurnRun } from "@mesh/concurrency";
 import { decideSchedule, decideTurns } from "@mesh/concurrency";
-import { policyBesideRequestedRun } from "@mesh/concurrency/internal";
+import { policyBesideRequestedRun, scheduleOfRun } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { transitionJob } from "@mesh/jobs";
 import { deadlineStartAt } from "@mesh/jobs/internal";
@@ -24,11 +24,18 @@ import type { InternalStore } from "../stores/store.ts";
 
 /** A schedule that waits for a run is decided again after this, in case its wake-up is lost. */
 export const RECHECK_MS = 30_000;
-/** The same while it waits for children, which wake it only if they were cancelled. */
+/** A schedule that waits for children polls at this interval: only cancelled ones wake it. */
 const CHILDREN_RECHECK_MS = 1_000;
 
-export const isActiveRequestedRun = (run: JobRecord): boolean =>
-  isActive(run) && (/^(backfill|rerun):/.test(factsOf(run).origin ?? "") || wasReopened(run));
+/** Whether a backfill, rerun or retry is active, or has unfinished children. */
+export function isRepairActive({ record, runs, withChildren = [] }: ScheduleFacts): boolean {
+  const ids = new Set([...runs.filter(isActive).map(({ id }) => id), ...withChildren]);
+  // The id tells a backfill or rerun from the run of an occurrence even after its Job is deleted.
+  return (
+    [...ids].some((id) => (scheduleOfRun(id) ?? record.name) !== record.name) ||
+    runs.some((run) => ids.has(run.id) && wasReopened(run))
+  );
+}
 
 const wasReopened = (run: JobRecord): boolean => storedState(run).job?.budget !== undefined;
 
@@ -36,7 +43,7 @@ export const isCatchUp = (run: JobRecord): boolean =>
   factsOf(run).isCatchUp === true && !wasReopened(run);
 
 /** The ids of the runs that have ended or were deleted, but whose children are unfinished. */
-const endedRunsAtWork = ({ runs, withChildren = [] }: ScheduleFacts): readonly string[] =>
+const endedRunsWithChildren = ({ runs, withChildren = [] }: ScheduleFacts): readonly string[] =>
   withChildren.filter(
     (id) => !runs.some((run) => run.id === id && (isActive(run) || isBlocked(run))),
   );
@@ -74,7 +81,7 @@ export function takeTurns(
   const { record } = facts;
   const written = new Map(stopped.map(({ before, next }) => [before.id, next]));
   const runs = facts.runs.flatMap((run) => (written.has(run.id) ? written.get(run.id) : run) ?? []);
-  const ended = endedRunsAtWork({ ...facts, runs: [...runs, ...added] });
+  const ended = endedRunsWithChildren({ ...facts, runs: [...runs, ...added] });
   const active = [
     ...runs.filter(isActive).map(turnRunOf),
     ...ended.map((id) => ({ id, isCatchUp: id === record.blockedBy })),

@@ -6,8 +6,8 @@ import { followNotices } from "../jobs/notices.ts";
 import { isSameJob, loadUnreserved } from "../jobs/transitions.ts";
 import { isStoreError } from "../model/errors.ts";
 import { reopenedEvent } from "../model/events.ts";
-import { factsOf, flowOf, requestedDeadlineOf } from "../model/job-state.ts";
-import { asBlocked } from "../model/phase.ts";
+import { factsOf, flowOf, parentOf, requestedDeadlineOf } from "../model/job-state.ts";
+import { asBlocked, isActive } from "../model/phase.ts";
 import type { JobKey, JobRecord, JobWrite, ScheduleRecord } from "../model/records.ts";
 import { byKeyText, keyText } from "../model/records.ts";
 import { stateOf } from "../model/schedule.ts";
@@ -80,6 +80,7 @@ export async function planRetries(
   for (const uid of new Set(failed.flatMap(({ scheduleUid }) => scheduleUid ?? []))) {
     schedules.set(uid, (await store.listSchedules({ uid, limit: 1 }))[0]);
   }
+  const endedRuns = await endedRunsOf(store, failed);
   const retries: Retry[] = [];
   const refusals: string[] = [];
   for (const record of failed) {
@@ -94,6 +95,11 @@ export async function planRetries(
     } else if (laterIds.has(keyText(record))) {
       const later = `the Job ${laterIds.get(keyText(record))} was enqueued later`;
       refusals.push(`${later} with its debounce key; retry that Job, or enqueue a new one`);
+    } else if (endedRuns.has(parentOf(record)?.run?.id)) {
+      const run = `its run ${parentOf(record)?.run?.id} has ended`;
+      refusals.push(
+        `${run}, and its schedule allows no overlap; retry that run, or rerun this Job`,
+      );
     } else if (record.scheduleUid !== undefined && schedule === undefined) {
       refusals.push("its schedule was removed; enqueue a new Job");
     } else {
@@ -102,6 +108,25 @@ export async function planRetries(
     }
   }
   return { retries, refusals };
+}
+
+/**
+ * The ids of the runs that these Jobs descend from, and that no longer have their schedule's turn.
+ * A retry of such a child would work beside the next run.
+ */
+async function endedRunsOf(
+  store: InternalStore,
+  jobs: readonly JobRecord[],
+): Promise<ReadonlySet<string | undefined>> {
+  const runs = jobs.flatMap((job) => {
+    const run = parentOf(job)?.run;
+    return run === undefined ? [] : { ...run, namespace: job.namespace };
+  });
+  const schedules = await store.loadSchedules([...new Set(runs.map((run) => run.scheduleUid))]);
+  const serial = schedules.filter((one) => stateOf(one).spec.concurrencyPolicy !== "Allow");
+  const keys = runs.filter((run) => serial.some(({ uid }) => uid === run.scheduleUid));
+  const active = byKeyText(keys.length === 0 ? [] : (await store.loadJobs(keys)).filter(isActive));
+  return new Set(keys.filter((key) => !active.has(keyText(key))).map(({ id }) => id));
 }
 
 /** The current records of the Jobs that still exist, once their reservations have ended. */

@@ -6,8 +6,8 @@ import { startLimitOf } from "@mesh/jobs/internal";
 import {
   decideBesideRequestedRun,
   hasMoreBlocked,
-  isActiveRequestedRun,
   isCatchUp,
+  isRepairActive,
   type TurnChange,
   takeTurns,
 } from "../jobs/blocked-runs.ts";
@@ -60,7 +60,7 @@ export function decideFacts(
     decided: ahead.map(rowOf),
   });
   const { zones } = runtime;
-  const decide = runs.some(isActiveRequestedRun) ? decideBesideRequestedRun : decideSchedule;
+  const decide = isRepairActive(facts) ? decideBesideRequestedRun : decideSchedule;
   const decision = decide(schedule, active, { now, zones, decided, namesInUse });
   const stops = new Set(decision.stopRunIds);
   const runsNow = updates.map((run) =>
@@ -210,6 +210,7 @@ function runRecord(
   const limit = runtime.definitions === undefined ? startLimitOf(schedule.spec) : {};
   const spec: WorkSpec = { ...templateOf(runtime, template), ...limit, name: runName };
   const created = createJob(spec, { jobId: runName, namespace, now });
+  // `origin` comes first, because the index `jobs_blocked_runs` reads the start of this JSON.
   const facts = { origin: "schedule", scheduledAt: at, standsFor, history: historyOf(schedule) };
   const awaitsDefaults = runtime.definitions?.awaitsDefaults(spec);
   return newRecord(

@@ -289,7 +289,7 @@ export function suspend(runtime: Runtime, key: ScheduleKey): Promise<void> {
   }));
 }
 
-/** What came due during the suspension is passed over, unless `catchUp` keeps them due. */
+/** What came due during the suspension is passed over, unless `catchUp` keeps it due. */
 export async function resume(
   runtime: Runtime,
   key: ScheduleKey,

@@ -19,7 +19,7 @@ export interface Overrun {
  * be read: those are other problems.
  */
 export function overrunOf(
-  schedule: Pick<ScheduleRecord, "state">,
+  schedule: Pick<ScheduleRecord, "state" | "blockedBy">,
   run: JobRecord,
   zones: ZoneSource | undefined,
 ): Overrun | undefined {
@@ -31,7 +31,12 @@ export function overrunOf(
     const assignedAt = run.worker === undefined ? undefined : updatedAt;
     const startedAt = turnAt ?? startsOf(state).firstAt ?? assignedAt;
     if (startedAt === undefined) return undefined;
-    const at = overrunAt(stateOf(schedule), { startedAt, deadlineAt: stopTimeOf(state), zones });
+    const times = {
+      startedAt,
+      deadlineAt: stopTimeOf(state),
+      isAwaited: schedule.blockedBy === run.id,
+    };
+    const at = overrunAt(stateOf(schedule), { ...times, zones });
     return at === undefined ? undefined : { runId: run.id, startedAt, at };
   } catch {
     return undefined;

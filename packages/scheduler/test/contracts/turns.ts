@@ -17,6 +17,7 @@ const DAY = 1440 * MINUTE;
 export function turnsContract(name: string, storeAt: StoreAt): void {
   describe(`catch-up runs on ${name}`, () => catchUp(storeAt));
   describe(`the turns of runs on ${name}`, () => turns(storeAt));
+  describe(`backfills and retries beside other runs on ${name}`, () => repairs(storeAt));
   describe(`edits of a schedule on ${name}`, () => edits(storeAt));
   describe(`a backfill on ${name}`, () => backfills(storeAt));
 }
@@ -243,6 +244,51 @@ function turns(storeAt: StoreAt): void {
       ]);
     },
   );
+}
+
+function repairs(storeAt: StoreAt): void {
+  it("Skip holds the occurrences that come due beside the child of a failed backfill", async () => {
+    const { scheduler, apply, pass, hold, hasStarted, releaseAll, events } = worldOf(storeAt);
+    const fields = { concurrencyPolicy: "Skip", failedJobsHistoryLimit: 0 } as const;
+    await apply({ ...fields, jobTemplate: { work: "tree" } });
+    hold("03-01T09:00");
+    const [id] = await scheduler.backfill("s", { from: "2027-03-01T09:00Z", to: START });
+    const running = scheduler.runDue();
+    await hasStarted("03-01T09:00");
+    await waitUntil(async () => (await scheduler.job(id as string)) === undefined);
+    pass(5 * MINUTE);
+    await waitUntil(() => events.some(({ type }) => /^run\.(held|skipped)/.test(type)));
+    releaseAll();
+    await running;
+    const [latest] = await scheduler.runs({ schedule: "s" });
+    expect(latest).toMatchObject({ outcome: "create", jobId: "s-202703010905" });
+  });
+
+  it.each(["Allow", "Forbid"] as const)(
+    "%s decides on the retry of an ended run's child",
+    async (policy) => {
+      const { scheduler, apply, runAfter } = worldOf(storeAt);
+      await apply({ concurrencyPolicy: policy, jobTemplate: { work: "tree" } });
+      await runAfter(5 * MINUTE);
+      const [child] = (await scheduler.jobs({ work: "fail" })).items;
+      const retry = scheduler.retry(child?.id as string);
+      if (policy === "Allow") expect(await retry).toBe(true);
+      else await expect(retry).rejects.toThrow("its run s-202703010905 has ended");
+    },
+  );
+
+  it("a monthly schedule reports a hanging backfill after a day", async () => {
+    const { scheduler, apply, runAfter, events } = worldOf(storeAt);
+    await apply({
+      schedule: "0 0 1 * *",
+      concurrencyPolicy: "Queue",
+      jobTemplate: { work: "waits" },
+    });
+    const [jobId] = await scheduler.backfill("s", { from: START - 40 * DAY, to: START });
+    for (const ms of [0, DAY, 61 * MINUTE]) await runAfter(ms);
+    const reports = events.filter(({ type }) => type === "schedule.blocked");
+    expect(reports).toMatchObject([{ jobId, at: START + DAY + 61 * MINUTE }]);
+  });
 }
 
 function edits(storeAt: StoreAt): void {

@@ -19,7 +19,7 @@ export interface JobTable {
   /** The children of a Job, in enqueue order. */
   childrenOf(parent: JobKey): readonly JobRecord[];
   /** Whether a Job that descends from this run of a schedule is unfinished. */
-  isAtWork(run: JobKey): boolean;
+  hasUnfinishedChildren(run: JobKey): boolean;
   /** The indexes of each handler's Jobs, by handler name. */
   readonly indexes: ReadonlyMap<string, WorkIndex>;
 }
@@ -92,7 +92,7 @@ export function jobTable(): JobTable {
     get: (key) => jobs.get(key),
     has: (key) => jobs.has(key),
     values: () => jobs.values(),
-    isAtWork: (run) => [...runsOfChildren.values()].includes(keyText(run)),
+    hasUnfinishedChildren: (run) => [...runsOfChildren.values()].includes(keyText(run)),
     childrenOf: (parent) =>
       Array.from(families.get(keyText(parent)) ?? [], (key) => jobs.get(key) as JobRecord),
     set(key, job) {

@@ -190,7 +190,9 @@ function scheduleMethods(tables: Tables, now: () => Instant, notify: (topic: Top
       ...runKeysOf(record).flatMap((key) => jobs.get(keyText(key)) ?? []),
       ...blockedRuns(record, BLOCKED_RUNS),
     ],
-    withChildren: runKeysOf(record).flatMap((key) => (jobs.isAtWork(key) ? key.id : [])),
+    withChildren: runKeysOf(record).flatMap((key) =>
+      jobs.hasUnfinishedChildren(key) ? key.id : [],
+    ),
     ahead: [...ledger.values()].filter(
       ({ scheduleUid, lastAt, origin }) =>
         scheduleUid === record.uid &&
