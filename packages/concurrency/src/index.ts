@@ -44,6 +44,7 @@ export type {
   OutcomeReason,
   Wake,
 } from "./model/decision.ts";
+export type { Interval } from "./model/interval.ts";
 export type {
   ConcurrencyPolicy,
   DaylightSaving,
@@ -53,7 +54,6 @@ export type {
 } from "./model/spec.ts";
 export type { Period, ScheduleState, StartOrigin } from "./model/state.ts";
 export { baseOf } from "./model/state.ts";
-export type { Interval } from "./model/window.ts";
 export {
   isScheduleSpecError,
   isScheduleStateError,

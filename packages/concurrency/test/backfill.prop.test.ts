@@ -95,10 +95,13 @@ function backfill(world: World, after: number): void {
         `${covered}` === `${dailyAt(world.hour, firstAt - 1, lastAt)}`,
     )
     .flatMap(({ covered }) => covered);
-  const hasWholeHistory = state.effectiveFrom === undefined && keptSince <= state.createdAt;
+  const isUnedited = state.effectiveFrom === undefined;
   for (const at of occurrences.filter((one) => !worked.has(one) && !named.includes(one))) {
     ok(!proven.includes(at), "a proven gap is left out");
-    ok(at > state.createdAt || !hasWholeHistory, "a day before the schedule is left out");
+    ok(
+      at > state.createdAt || at < keptSince || !isUnedited,
+      "a day before the schedule is left out",
+    );
     const isReported = leftOut !== undefined && leftOut.firstAt <= at && at <= leftOut.lastAt;
     ok(isReported || undecided.includes(at), "an occurrence is left out without a report");
   }

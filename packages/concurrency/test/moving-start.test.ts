@@ -45,7 +45,7 @@ describe.each<[string, Fields]>([
     ] as const) {
       const now = CREATED + elapsed;
       const edit = deploy(state, now, now + lead + jitter);
-      expect(edit.schedule).toBe(state);
+      expect(edit.schedule).toMatchObject(state);
       expect(edit.codes).toEqual(["timing.start-kept"]);
     }
   });

@@ -100,7 +100,7 @@ const SCHEDULES: Operations = {
     },
   ),
   "GET /api/schedules/{name}/backfill": {
-    does: "Lists the occurrences between two instants, both included, that are known not to have run",
+    does: "Lists the occurrences between two instants, both included, known not to have run",
     query: { namespace, ...gaps },
     needs,
     response: withLeftOut({ occurrences: list(instant) }),

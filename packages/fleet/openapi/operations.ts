@@ -158,7 +158,7 @@ const CRONJOBS: Operations = {
     response: ref("ResumeAnswer"),
   },
   [`POST ${crons}/{name}/trigger`]: {
-    does: "Creates a run, which waits for an active one unless the policy is `Allow`; the same `id` creates only one",
+    does: "Creates a run, which starts in its turn; the same `id` creates only one",
     body: requestSchema(triggerBody),
     response: ref("CronJobView"),
   },

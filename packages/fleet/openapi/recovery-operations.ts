@@ -56,7 +56,7 @@ export const RECOVERY: Operations = {
     response: withLeftOut({ jobIds: list(text) }),
   },
   "POST /v1/namespaces/{ns}/jobs/{name}/rerun": {
-    does: "Repeats a run, any past occurrence by the name of its run, or any other Job, as a new Job",
+    does: "Repeats a run, a past occurrence by its run's name, or any other Job, as a new Job",
     response: object({ jobId: text }),
   },
   "POST /v1/suspend-all": {

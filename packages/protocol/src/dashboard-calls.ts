@@ -39,7 +39,7 @@ export interface DashboardCalls {
   resumeAll(): Promise<void>;
   /** Does the work of a run, or of any other Job, again. */
   rerun(namespace: string, run: string): Promise<{ readonly jobId: string }>;
-  /** The occurrences that a backfill would start, and those that it leaves out as they may have run. */
+  /** The occurrences that a backfill would start, and those that it leaves out. */
   withoutRun(
     namespace: string,
     schedule: string,

@@ -3,8 +3,9 @@
 
 import { type Timetable, timetable, type ZoneSource } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
+import type { Interval } from "../model/interval.ts";
 import { baseOf, type ScheduleState } from "../model/state.ts";
-import { type Interval, type Times, timesOf } from "../model/window.ts";
+import { type Times, timesOf } from "../model/window.ts";
 
 /** A row of the ledger. Its `origin` is `schedule` unless somebody requested the run. */
 export interface LedgerRow extends Interval {
@@ -18,13 +19,13 @@ export interface BackfillFacts {
   /** The past occurrences in the requested range, oldest first. */
   readonly occurrences: readonly Instant[];
   /**
-   * The rows of that range. If it begins before the schedule's creation, also all rows up to that of
-   * the schedule's first occurrence.
+   * The rows of that range. If it begins before the schedule's creation, also all rows up to that
+   * of the schedule's first occurrence.
    */
   readonly rows: readonly LedgerRow[];
   /** Rows that were decided before this instant may have been deleted. */
   readonly keptSince: Instant;
-  /** Whether the rows may lack runs from before its creation, as of a schedule with the same name. */
+  /** Whether the rows may lack earlier runs, such as those of a schedule with the same name. */
   readonly hasUnlistedRuns: boolean;
   /** `missed` leaves out what a policy or a suspension has skipped. */
   readonly only?: "missed" | undefined;
@@ -59,7 +60,7 @@ export function planBackfill(state: ScheduleState, facts: BackfillFacts): Backfi
     while ((gaps[next]?.lastAt ?? Infinity) < at) next += 1;
     const gap = (gaps[next]?.firstAt ?? Infinity) <= at ? gaps[next] : undefined;
     const isMissed = gap?.reason === "missed" || gap?.reason === "deadline";
-    if (gap !== undefined || (at <= state.createdAt && knowsEarlierTime)) {
+    if (gap !== undefined || (at <= state.createdAt && at >= keptSince && knowsEarlierTime)) {
       if (only === undefined || isMissed) occurrences.push(at);
     } else if (isPast(at)) unknown.push(at);
   }
@@ -80,14 +81,17 @@ function provesGap(row: LedgerRow, times: Timetable): boolean {
   return hasSameEnds && found.length === (countIsExact ? count : count + 1);
 }
 
-/** Whether the rows show every run for the time before the schedule, under the present timing. */
+/**
+ * Whether the rows show every run from `keptSince` to the schedule's creation, under the present
+ * timing. Before that, a schedule with the same name may have run, of which nothing is left.
+ */
 function knowsTimeBeforeCreation(
   state: ScheduleState,
-  { rows, keptSince, hasUnlistedRuns, zones }: BackfillFacts,
+  { rows, hasUnlistedRuns, zones }: BackfillFacts,
   times: Timetable,
 ): boolean {
   const { createdAt } = state;
-  if (hasUnlistedRuns || createdAt < keptSince) return false;
+  if (hasUnlistedRuns) return false;
   const firstAt = times.first(createdAt) ?? Infinity;
   // If the schedule began with another occurrence, that one may stand for the day of its creation.
   const decided = rows.filter((row) => row.origin === "schedule" && row.reason !== "excluded");

@@ -1,8 +1,8 @@
 import { checkInstant, type Instant } from "@mesh/input";
 import { resetCheckpoint } from "../edit/schedule.ts";
 import type { Decision, Outcome } from "../model/decision.ts";
+import type { Interval } from "../model/interval.ts";
 import { baseOf, type ScheduleState } from "../model/state.ts";
-import type { Interval } from "../model/window.ts";
 import { checkDecision, checkRows, checkState } from "../parse/arguments.ts";
 
 /**

@@ -1,13 +1,13 @@
 import { engineZones, type ZoneSource } from "@mesh/cron";
 import { checkInstant, type Instant } from "@mesh/input";
 import type { ActiveRun, Evidence } from "../model/decision.ts";
+import type { Interval } from "../model/interval.ts";
 import type { MissedRuns } from "../model/spec.ts";
 import { baseOf, type ScheduleState, spreadOffsetMs } from "../model/state.ts";
 import {
   earliest,
   excludedIn,
   following,
-  type Interval,
   intervalOf,
   MINUTE,
   newest,

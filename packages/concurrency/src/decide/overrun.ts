@@ -19,7 +19,7 @@ const MAX_TURN_MS = 1440 * MINUTE;
  * after the successor, but at least 5 and at most 60 minutes after it. With `deadlineAt`, the
  * result is at least 5 minutes after that deadline.
  *
- * With `isAwaited`, other runs wait for their turn, so the successor is at most a day after the start.
+ * With `isAwaited`, other runs wait, so the successor is at most a day after the start.
  * Suspension and `endAt` are ignored. `undefined` if the run has no successor.
  *
  * @example

@@ -1,9 +1,9 @@
 import type { Instant } from "@mesh/input";
 import type { Evidence, Outcome } from "../model/decision.ts";
+import type { Interval } from "../model/interval.ts";
 import { occurrenceName, secondsSuffix } from "../model/names.ts";
 import type { ScheduleSpec } from "../model/spec.ts";
 import type { ScheduleState } from "../model/state.ts";
-import type { Interval } from "../model/window.ts";
 
 /** Adds the outcomes that the concurrency policy gives, and returns the ids of the runs to stop. */
 export function addPolicyOutcomes(evidence: Evidence, outcomes: Outcome[]): readonly string[] {

@@ -4,7 +4,7 @@ import type { ActiveRun, Decision, Outcome } from "../model/decision.ts";
 import { baseOf, type ScheduleState } from "../model/state.ts";
 import { checkState } from "../parse/arguments.ts";
 import { decideSchedule } from "./decide.ts";
-import { catchUpRuns, decideTurns, type TurnRun } from "./turns.ts";
+import { catchUpRuns, continuesBacklog, decideTurns, type TurnRun } from "./turns.ts";
 
 /**
  * Something that happens in a simulation: a decision, a request to stop, or the end of a run. A run
@@ -67,7 +67,10 @@ export function simulate(
     }
     // `Allow` does not need the active runs, so it gets none, which saves time.
     const active = policy === "Allow" ? [] : [...running, ...waiting];
-    const decision = decideSchedule(schedule, active, { now: at, zones: options.zones });
+    const since = (waiting[0] ?? running.find(isCatchUp))?.createdAt;
+    const when = { now: at, zones: options.zones };
+    let decision = decideSchedule(schedule, active, when);
+    if (continuesBacklog(decision, since)) decision = decideSchedule(schedule, [], when);
     for (const outcome of decision.outcomes) steps.push({ at, step: "decided", outcome });
     for (const runName of decision.stopRunIds) steps.push({ at, step: "stopRequested", runName });
     if (decision.stopRunIds.length > 0) {
@@ -75,7 +78,7 @@ export function simulate(
       running = running.map((run) => stopped(run, at + stopMs));
       waiting = [];
     }
-    const line = [...waiting, ...runsOf(decision, waiting[0] ?? running.find(isCatchUp))];
+    const line = [...waiting, ...runsOf(decision, since)];
     const working = running.filter(({ endsAt }) => endsAt > at);
     const { startIds, waitsFor = "" } = decideTurns(policy, { active: working, waiting: line });
     const started = new Set(startIds);
@@ -111,9 +114,9 @@ interface SimulatedRun extends ActiveRun, TurnRun {
 
 const isCatchUp = (run: SimulatedRun): boolean => run.isCatchUp === true;
 
-/** The runs that a decision creates. `earlier` is an unfinished catch-up run, if there is one. */
-function runsOf(decision: Decision, earlier: SimulatedRun | undefined): readonly SimulatedRun[] {
-  const catchUps = new Set(catchUpRuns(decision, { since: earlier?.createdAt }));
+/** The runs that a decision creates. `since` is that of `catchUpRuns`. */
+function runsOf(decision: Decision, since: Instant | undefined): readonly SimulatedRun[] {
+  const catchUps = new Set(catchUpRuns(decision, { since }));
   return decision.outcomes
     .filter((outcome) => outcome.outcome === "create")
     .map(({ runName: id, at: occurrenceAt }) => ({

@@ -82,6 +82,16 @@ export function catchUpRuns(
   return (isOnTime ? created.slice(0, -1) : created).map(({ runName }) => runName);
 }
 
+/**
+ * Whether a decision only continues the backlog whose first runs were created at `since`, because
+ * `missedScheduleLimit` had cut it short. Under `Replace`, it must not stop those runs.
+ */
+export function continuesBacklog({ evidence }: Decision, since: Instant | undefined): boolean {
+  const { due, offsetMs = 0, schedule } = evidence;
+  const dueAt = (due.at(-1) ?? Infinity) + offsetMs;
+  return schedule.spec.concurrencyPolicy === "Replace" && dueAt <= (since ?? -Infinity);
+}
+
 function checkRuns(runs: readonly TurnRun[], argument: string): readonly TurnRun[] {
   for (const run of checkList(runs, argument)) checkString(run?.id, `each id in ${argument}`);
   return runs;

@@ -1,10 +1,11 @@
 // An edit changes only the future. The occurrences that are due and undecided move into the state's
-// `backlog`, with the spec that they came due under, and later decisions treat them like any others.
+// `backlog`, with the spec that they came due under, and are then decided like any others.
 
 import { timetable, type ZoneSource } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
+import type { Interval } from "../model/interval.ts";
 import { baseOf, type Period, type ScheduleState, spreadOffsetMs } from "../model/state.ts";
-import { type Interval, intervalOf, MINUTE, openWindow, periodsOf } from "../model/window.ts";
+import { intervalOf, MINUTE, openWindow, periodsOf } from "../model/window.ts";
 
 /** A removed schedule that returns within this time catches up, as after an outage. */
 const DEPLOY_MS = 15 * MINUTE;

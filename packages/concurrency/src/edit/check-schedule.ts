@@ -23,8 +23,9 @@ const YEAR = 366 * 1440 * MINUTE;
  * - `everyWeeks` or `everyDays` with a midnight as `startAt` that is another date in `timezone`.
  *
  * With `now`, a clock change of the next 366 days that skips or repeats a fixed time gets a warning
- * if `dst` is `Literal`, or if the dialect's program has a rule that no `dst` reproduces. A schedule
- * without an occurrence after `now` gets a warning too: it can be updated, but created only with
+ * if `dst` is `Literal`, or if the dialect's program has a rule that no `dst` reproduces.
+ * A schedule without an occurrence after `now` gets a warning too: it can be updated, but
+ * created only with
  * `allowEnded`.
  *
  * @example

@@ -37,18 +37,24 @@ export function decideStartAt(
   const { startAt } = before;
   if (startAt === spec.startAt) return { spec, start, warnings: [] };
   const isSame = RECURRENCE.every((field) => before[field] === spec[field]);
-  const movedMs = Date.parse(spec.startAt ?? "") - Date.parse(startAt ?? "");
+  const givenAt = Date.parse(spec.startAt ?? "");
+  const movedMs = givenAt - Date.parse(startAt ?? "");
   const deliberate = { spec, start: { setAt: now }, warnings: [] };
   if (!isSame || !(movedMs > 0)) return deliberate;
 
-  const elapsedMs = now - (start?.setAt ?? createdAt);
+  const { setAt = createdAt, ignoredAt = -Infinity } = start ?? {};
+  const elapsedMs = now - setAt;
   const driftMs = Math.abs(movedMs - elapsedMs);
   const kept = { ...spec, startAt };
   const help = `set startAt to ${startAt}; to start anew, remove the schedule and apply it again`;
-  if (driftMs <= Math.min(Math.max(elapsedMs / 10, JITTER_MS.min), JITTER_MS.max)) {
+  const jitterMs = Math.min(Math.max(elapsedMs / 10, JITTER_MS.min), JITTER_MS.max);
+  // A process may compute the value once, and apply it again later.
+  const isRepeated = Math.abs(givenAt - ignoredAt) <= jitterMs;
+  if (isRepeated || driftMs <= jitterMs) {
     const message = `startAt moves with the clock, so the schedule keeps its start at ${startAt}`;
     const warning = problem("timing.start-kept", "/startAt", message, { help });
-    return { spec: kept, start, warnings: [{ ...warning, severity: "warning" }] };
+    const origin = isRepeated ? start : { ...start, setAt, ignoredAt: givenAt };
+    return { spec: kept, start: origin, warnings: [{ ...warning, severity: "warning" }] };
   }
   if (driftMs >= ROUNDING_MS || movedMs > 2 * elapsedMs) return deliberate;
   const upcoming = (one: ScheduleSpec): string =>

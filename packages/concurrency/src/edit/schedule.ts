@@ -7,9 +7,9 @@ import {
   type Instant,
   problem,
 } from "@mesh/input";
+import type { Interval } from "../model/interval.ts";
 import type { ScheduleInput, ScheduleSpec } from "../model/spec.ts";
 import { baseOf, type ScheduleState } from "../model/state.ts";
-import type { Interval } from "../model/window.ts";
 import { adoptDefaults } from "../parse/adopt-defaults.ts";
 import { checkState } from "../parse/arguments.ts";
 import { ScheduleSpecError } from "../parse/errors.ts";
@@ -100,7 +100,12 @@ export function updateSchedule(
   if (admitted.name !== known.spec.name) throw renamed(known.spec.name, admitted.name);
   const { spec: next, start, warnings: ofStart } = decideStartAt(known, admitted, at);
   const fields = Object.keys({ ...known.spec, ...next }) as (keyof ScheduleSpec)[];
-  if (hasSame(fields, known.spec, next)) return withWarnings({ schedule: known }, ofStart);
+  if (hasSame(fields, known.spec, next)) {
+    return withWarnings(
+      { schedule: start && start !== known.start ? { ...known, start } : known },
+      ofStart,
+    );
+  }
   const edit = next.suspended ? suspendSchedule(known, at) : resumeSchedule(known, at);
   const changes = { spec: next, generation: known.generation + 1, ...(start && { start }) };
   const hasSameSpread = known.spec.spreadSeconds === next.spreadSeconds;

@@ -1,9 +1,10 @@
 import { admitSchedule, describeTiming, localTime, timetable, type ZoneSource } from "@mesh/cron";
 import { checkInstant, checkList, checkObject, checkString, type Instant } from "@mesh/input";
 import type { Decision, Outcome, OutcomeReason } from "../model/decision.ts";
+import type { Interval } from "../model/interval.ts";
 import { mayHaveSeconds, type ScheduleSpec } from "../model/spec.ts";
 import type { ScheduleState } from "../model/state.ts";
-import { type Interval, MINUTE, timesOf } from "../model/window.ts";
+import { MINUTE, timesOf } from "../model/window.ts";
 import { checkDecision } from "../parse/arguments.ts";
 import { formatDuration, formatInZone, formatUtc, LATE_MS } from "./time.ts";
 

@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
+import type { Interval } from "./interval.ts";
 import type { ScheduleState } from "./state.ts";
-import type { Interval } from "./window.ts";
 
 /** A decision about a schedule. Store all of it in one transaction, with the runs it creates. */
 export interface Decision {

@@ -1,6 +1,6 @@
 import { checkObject, checkString, checkTime, type Instant } from "@mesh/input";
+import type { Interval } from "./interval.ts";
 import type { ScheduleSpec } from "./spec.ts";
-import type { Interval } from "./window.ts";
 
 /** Everything that you store for a schedule, as plain JSON. Each edit and decision replaces it. */
 export interface ScheduleState {
@@ -22,7 +22,7 @@ export interface ScheduleState {
   readonly suspendedAt?: Instant;
   /** The occurrences up to this instant had come due when an edit changed `spreadSeconds`. */
   readonly dueThrough?: Instant;
-  /** Present once an edit has changed `startAt`. */
+  /** Present once an edit has given another `startAt`. */
   readonly start?: StartOrigin;
   /** The occurrence that waits until a run has stopped, with `Supersede` and `missed: "None"`. */
   readonly heldAt?: Instant;
@@ -42,6 +42,8 @@ export interface StartOrigin {
   readonly setAt: Instant;
   /** Whether it had then moved about as far as the clock. */
   readonly hasMoved?: boolean;
+  /** The latest value that was not applied, because it had moved with the clock. */
+  readonly ignoredAt?: Instant;
 }
 
 /**

@@ -1,22 +1,11 @@
 import { timetable, type ZoneSource } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
+import type { Interval } from "./interval.ts";
 import { limitOf } from "./spec.ts";
 import { baseOf, type Period, type ScheduleState } from "./state.ts";
 
 /** Milliseconds in a minute. */
 export const MINUTE = 60_000;
-
-/** One or more occurrences in a row. `firstAt` and `lastAt` are the first and the last of them. */
-export interface Interval {
-  readonly firstAt: Instant;
-  readonly lastAt: Instant;
-  /**
-   * The number of occurrences. Counting stops at `missedScheduleLimit`, and `countIsExact` is then
-   * false.
-   */
-  readonly count: number;
-  readonly countIsExact: boolean;
-}
 
 /** The methods of a `Timetable`, for instants only. */
 export interface Times {

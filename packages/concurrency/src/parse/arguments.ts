@@ -14,9 +14,9 @@ import {
   problem,
 } from "@mesh/input";
 import type { ActiveRun, Decision, Evidence } from "../model/decision.ts";
+import type { Interval } from "../model/interval.ts";
 import { MAX_COUNT, MAX_LIMIT, MAX_SPREAD_SECONDS } from "../model/spec.ts";
 import type { Period, ScheduleState } from "../model/state.ts";
-import type { Interval } from "../model/window.ts";
 import { ScheduleStateError } from "./errors.ts";
 
 // The facts of a decision are stored as evidence and may be read years later. So a value of a wrong

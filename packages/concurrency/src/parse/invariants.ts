@@ -1,8 +1,8 @@
 import { type Diagnostic, problem } from "@mesh/input";
 import type { Evidence } from "../model/decision.ts";
+import type { Interval } from "../model/interval.ts";
 import { MISSED, POLICIES } from "../model/spec.ts";
 import { baseOf } from "../model/state.ts";
-import type { Interval } from "../model/window.ts";
 
 const STATUSES: readonly string[] = ["pending", "running", "stopping"];
 

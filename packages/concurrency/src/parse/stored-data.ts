@@ -60,7 +60,7 @@ const stateShape = /* @__PURE__ */ later(() =>
         backlog: listOf(mapOf({ after: instant, through: instant, spec: specShape })),
         suspendedAt: instant,
         dueThrough: instant,
-        start: mapOf({ setAt: instant }, { hasMoved: flag }),
+        start: mapOf({ setAt: instant }, { hasMoved: flag, ignoredAt: instant }),
         heldAt: instant,
         passedOver: intervalShape,
       },

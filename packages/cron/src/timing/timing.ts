@@ -32,7 +32,7 @@ export interface Timing {
   readonly everyDays?: number | undefined;
   /** The schedule's time zone, as an IANA name. The default is `UTC`. */
   readonly timezone?: string | undefined;
-  /** What happens to a time that a clock change skips or repeats, by default `Once`: `Zoned.dst`. */
+  /** For a time that a clock change skips or repeats: see `Zoned.dst`. `Once` by default. */
   readonly dst?: "Literal" | "Once" | undefined;
   /**
    * Of the days in each month that match `schedule`, `everyWeeks` or `everyDays` and are not

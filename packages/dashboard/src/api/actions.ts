@@ -15,7 +15,7 @@ const created = (jobId: string): string => `${jobId} was created, and starts whe
 
 export const runNow = (row: Named): Action => ({
   name: "Run now",
-  will: `Starts a run of ${labelOf(row)} now. Unless its policy is Allow, it waits for an active run.`,
+  will: `Starts a run of ${labelOf(row)} now, or in its turn if its runs may not overlap.`,
   async run() {
     const path = withQuery(schedulePath(row, "trigger"), { namespace: row.namespace });
     const { jobId } = await post<{ jobId: string }>(path);

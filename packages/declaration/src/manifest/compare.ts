@@ -155,7 +155,7 @@ function alignMap(changes: ManifestChange[], { before, after, defaults, path }: 
 const isUncapped = ({ delaySeconds, maxSeconds }: Fields): boolean =>
   maxSeconds === undefined && Number(delaySeconds) >= JOB.backoff.maxSeconds;
 
-/** Like `align`, for the `backoffLimit` of two Jobs. Its default depends on that side's `backoff`. */
+/** Like `align`, for the `backoffLimit` of two Jobs. Its default depends on each `backoff`. */
 function alignBackoffLimit(
   changes: ManifestChange[],
   was: Fields,

@@ -84,7 +84,7 @@ export interface ScheduleCalls {
   ): Promise<readonly ScheduleView[]>;
   /** Lists the outcomes of occurrences, newest first. */
   runs(query?: RunsQuery): Promise<readonly RunView[]>;
-  /** Creates a run now, which waits for an active one unless the policy is `Allow`. Returns its id. */
+  /** Creates a run and returns its id. It waits for an active one unless the policy is `Allow`. */
   trigger(schedule: string, options?: ScheduleScope): Promise<string>;
   /** Repeats a run or any other Job as a new Job, and returns its id. */
   rerun(runId: string, options?: InNamespace): Promise<string>;
@@ -97,7 +97,7 @@ export interface ScheduleCalls {
   backfill(schedule: string, options: BackfillQuery): Promise<WithLeftOut<string>>;
   /** Suspends a schedule until `resume`. Existing runs continue. */
   suspend(schedule: string, options?: ScheduleScope): Promise<void>;
-  /** Resumes a schedule. Returns what came due meanwhile and is skipped, unless `catchUp` keeps it due. */
+  /** Resumes a schedule. Skips and returns what came due meanwhile, unless `catchUp` is set. */
   resume(
     schedule: string,
     options?: ScheduleScope & { readonly catchUp?: boolean | undefined },

@@ -1,5 +1,6 @@
 import type { ActiveRun, Decision, Outcome, ScheduleState } from "@mesh/concurrency";
 import { baseOf, catchUpRuns, decideSchedule, recoverClock, stopRequest } from "@mesh/concurrency";
+import { continuesBacklog } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { activeRun, createJob } from "@mesh/jobs";
 import { startLimitOf } from "@mesh/jobs/internal";
@@ -61,7 +62,10 @@ export function decideFacts(
   });
   const { zones } = runtime;
   const decide = isRepairActive(facts) ? decideBesideRequestedRun : decideSchedule;
-  const decision = decide(schedule, active, { now, zones, decided, namesInUse });
+  const since = runs.find((run) => !isFinished(run) && isCatchUp(run))?.createdAt;
+  const options = { now, zones, decided, namesInUse };
+  let decision = decide(schedule, active, options);
+  if (continuesBacklog(decision, since)) decision = decide(schedule, [], options);
   const stops = new Set(decision.stopRunIds);
   const runsNow = updates.map((run) =>
     stops.has(run.before.id)
@@ -75,7 +79,6 @@ export function decideFacts(
     const change = { record: { ...record, wakeAt: now }, writes: stopped };
     return { decision, events, change, isPostponed: true };
   }
-  const since = runs.find((run) => !isFinished(run) && isCatchUp(run))?.createdAt;
   const catchUps = new Set(catchUpRuns(decision, { since }));
   const added = decision.outcomes
     .filter((outcome) => outcome.outcome === "create")

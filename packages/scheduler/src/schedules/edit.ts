@@ -209,12 +209,13 @@ export function planEdit(
   const edit = updateSchedule(absence.schedule, spec, { now, zones });
   const { warnings, passedOver = absence.passedOver } = edit;
   const after = edit.schedule.spec;
-  if (edit.schedule === known && record.template === template && hasSameNames) {
-    return { outcome: "unchanged", before, after, warnings };
-  }
+  const isSame =
+    edit.schedule.generation === known.generation && record.template === template && hasSameNames;
+  const outcome = isSame ? "unchanged" : "updated";
+  if (isSame && edit.schedule === known) return { outcome, before, after, warnings };
   const edited = editChange({ ...facts, record: { ...record, ...identity, template } }, edit, now);
   const ledger = [...expiredRows(record, { ...absence, reason: "removed" }, now), ...edited.ledger];
-  return { outcome: "updated", before, after, passedOver, warnings, change: { ...edited, ledger } };
+  return { outcome, before, after, passedOver, warnings, change: { ...edited, ledger } };
 }
 
 export function warningsOf({ store, zones }: Runtime, spec: ScheduleInput): readonly Diagnostic[] {

@@ -135,10 +135,12 @@ async function occurrenceOf(
   const rows = await store.listRuns({ scheduleUid: schedule.uid, ...span, limit: 100 });
   const state = stateOf(schedule);
   const hasBegun = at > state.createdAt || state.spec.startAt !== undefined;
-  const isDecided =
-    hasBegun && at <= baseOf(state) && id === occurrenceName(schedule.name, at) + secondsSuffix(at);
-  const occurs = isDecided && timetable(state.spec, { zones }).first(at - 1, at) === at;
-  if (!occurs && !rows.some(({ row }) => row.jobId === id)) throw unknown;
+  const times = timetable(state.spec, { zones });
+  const wasDecided =
+    (hasBegun && at <= baseOf(state) && times.first(at - 1, at) === at) ||
+    rows.some(({ row }) => row.origin === "schedule" && (row.firstAt === at || row.lastAt === at));
+  const isOccurrence = wasDecided && id === occurrenceName(schedule.name, at) + secondsSuffix(at);
+  if (!isOccurrence && !rows.some(({ row }) => row.jobId === id)) throw unknown;
   return { schedule, at };
 }
 

@@ -97,6 +97,7 @@ export function planStep(
   const edited = change?.record ?? (isRemoved || !previousOwner ? facts?.record : undefined);
   if (edited === undefined) return { ...edit, schedule, outcome: "unchanged" };
   const record = { ...edited, owner, deletedAt: undefined, wakeAt: runtime.store.now() };
-  const outcome = facts === undefined ? "created" : isRemoved ? "restored" : "updated";
+  const outcome =
+    isRemoved && facts ? "restored" : facts && !previousOwner ? "updated" : edit.outcome;
   return { ...edit, schedule, outcome, change: { ...change, record } };
 }

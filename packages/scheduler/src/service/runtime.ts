@@ -77,7 +77,7 @@ export function withRecorder(runtime: Runtime): Runtime {
 }
 
 const PROBLEMS =
-  /^(job\.(failed|problem|notStopping|suspected)|schedule\.(?!clockAhead)|work\.unknown|worker\.|store\.)/;
+  /^(job\.(failed|problem|notStopping|suspected)|schedule\.(?!clock)|work\.unknown|worker|store)/;
 
 /** Without `onEvent`, problems become process warnings. */
 function warn({ type, message }: SchedulerEvent): void {

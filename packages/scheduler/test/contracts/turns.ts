@@ -100,6 +100,7 @@ function catchUp(storeAt: StoreAt): void {
     ["Forbid", 100],
     ["Forbid", 5],
     ["Replace", 100],
+    ["Replace", 5],
     ["Queue", 100],
   ] as const)(
     "%s with a limit of %i starts them one by one, oldest first",
@@ -337,8 +338,11 @@ function edits(storeAt: StoreAt): void {
     const { apply, pass, runAfter, started } = worldOf(storeAt);
     const daily = { schedule: undefined, everySeconds: 86_400 };
     for (let deploy = 0; deploy < 6; deploy += 1) {
-      await apply({ ...daily, startAt: pass(0) + DAY });
-      await runAfter(20 * 60 * MINUTE);
+      const spec = { ...daily, startAt: pass(0) + DAY };
+      expect((await apply(spec)).outcome).toBe(deploy === 0 ? "created" : "unchanged");
+      await runAfter(10 * 60 * MINUTE);
+      await apply(spec);
+      await runAfter(10 * 60 * MINUTE);
     }
     expect(started).toEqual([2, 3, 4, 5, 6].map((day) => `03-0${day}T09:00`));
     await apply({ ...daily, startAt: "2027-03-09T03:00Z" });
@@ -384,6 +388,21 @@ function backfills(storeAt: StoreAt): void {
     const found = await scheduler.withoutRun("s", span);
     expect([...found]).toEqual([new Date("2027-03-08T03:00Z")]);
     expect(found.leftOut).toMatchObject({ count: 4 });
+  });
+
+  it("leaves to rerun an occurrence that was skipped under another timing", async () => {
+    const { scheduler, apply, span } = await runNights(3);
+    await apply({ schedule: "0 3 * * *" });
+    expect(await scheduler.backfill("s", span)).toHaveLength(0);
+    expect(await scheduler.rerun("s-202703030200")).toMatch(/-202703030200$/);
+  });
+
+  it("leaves out the runs of a removed schedule of which nothing is left", async () => {
+    const { scheduler, apply, runAfter, span } = await runNights(3);
+    await scheduler.remove("s");
+    await runAfter(101 * DAY);
+    await apply({ schedule: "0 2 * * *" });
+    expect(await scheduler.backfill("s", span)).toMatchObject({ length: 0, leftOut: { count: 3 } });
   });
 
   it("runs the time before a new schedule once, unless another one had its name", async () => {

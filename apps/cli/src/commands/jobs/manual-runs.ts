@@ -159,7 +159,8 @@ async function backfill(context: Context, name: string, options: BackfillOptions
   if (leftOut !== undefined) surroundings.terminal.err(leftOutText(context, name, leftOut));
   const [first, last] = [occurrences[0], occurrences.at(-1)];
   if (first === undefined || last === undefined) {
-    const text = `cronjob/${name} has no occurrence ${leftOut ? "that is known to lack" : "without"} a run in that time`;
+    const without = leftOut ? "that is known to lack" : "without";
+    const text = `cronjob/${name} has no occurrence ${without} a run in that time`;
     return show(context, { ...found, jobIds: [] }, () => [text]);
   }
   const summary = countText(context, name, occurrences);

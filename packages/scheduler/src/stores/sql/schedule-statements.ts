@@ -36,8 +36,9 @@ export const LEDGER_FIELDS = `l.schedule_uid as "scheduleUid", l.last_at as "las
   l.decided_at as "decidedAt", l.job_id as "jobId", l.final_status as "finalStatus",
   l.final_exit_code as "finalExitCode"`;
 
-/** 0 for the run of an occurrence and 1 for a requested one, as in the index `jobs_blocked_runs`. */
-const RUN_RANK = `(case when history is null and run like '{"origin":"schedule"%' then 0 else 1 end)`;
+/** 0 for an occurrence's run and 1 for a requested one, as in the index `jobs_blocked_runs`. */
+const RUN_RANK = `(case when history is null and run like '{"origin":"schedule"%'
+  then 0 else 1 end)`;
 
 export type ScheduleStatements = ReturnType<typeof scheduleStatements>;
 

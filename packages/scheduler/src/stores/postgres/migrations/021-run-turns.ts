@@ -16,8 +16,8 @@ export const runTurns = (schema: string): PostgresMigration => ({
       where schedule_uid is not null and due_at is null and worker is null and status = 'pending'`,
     `create index jobs_of_runs on ${schema}.jobs (run_id, namespace)
       where run_id is not null and (status = 'pending' or lease_expires_at is not null)`,
-    // A wake time that follows `dst: "Literal"` may lie after a run that `Once` adds. A `base_at` in
-    // the future makes the next scheduler decide the schedule, which then corrects both columns.
+    // A wake time that follows `dst: "Literal"` may lie after a run that `Once` adds. A future
+    // `base_at` makes the next scheduler decide the schedule, which then corrects both columns.
     `update ${schema}.schedules set base_at = wake_at
       where wake_at > base_at and deleted_at is null
         and state like '%"dst":"Literal"%' and state not like '%"timezone":"UTC"%'`,
