@@ -42,9 +42,8 @@ export async function sparedChildren(
   const find = await loadAncestors(store, children, scope);
   const spared = new Map<JobRecord, string>();
   for (const child of children) {
-    const parent = find(parentKeyOf(child) as JobKey);
-    if (!parent || isFinished(parent) || !parentOf(child)?.call.startsWith(callPrefixOf(parent)))
-      continue;
+    const parent = find(parentKeyOf(child) as JobKey, child);
+    if (!parent || isFinished(parent)) continue;
     const fix = "wait for the parent to end, or cancel it";
     spared.set(child, `its parent ${parent.id} still needs its outcome: ${fix}`);
   }
@@ -60,18 +59,25 @@ export async function sparedChildren(
   return spared;
 }
 
-/** Loads the parent of each Job, and goes on upwards from a cancelled one. */
+/**
+ * Loads the parent of each Job, and goes on upwards from a cancelled one. A later Job with a
+ * parent's id is no parent.
+ */
 async function loadAncestors(
   store: InternalStore,
   records: readonly JobRecord[],
   { transaction, counted }: DeletionScope,
-): Promise<(key: JobKey) => JobRecord | undefined> {
+): Promise<(key: JobKey, child: JobRecord) => JobRecord | undefined> {
   const ancestors = new Map<string, JobRecord>();
+  const find = (key: JobKey, child: JobRecord): JobRecord | undefined => {
+    const job = ancestors.get(keyText(key));
+    return job && parentOf(child)?.call.startsWith(callPrefixOf(job)) ? job : undefined;
+  };
   const isNew = (key: JobKey): boolean =>
     !ancestors.has(keyText(key)) && !counted?.has(keyText(key));
   for (let below = records; ; ) {
     const keys = byKeyText(below.flatMap((job) => parentKeyOf(job) ?? []).filter(isNew));
-    if (keys.size === 0) return (key) => ancestors.get(keyText(key));
+    if (keys.size === 0) return find;
     const found = await store.loadJobs([...keys.values()], transaction);
     for (const job of found) ancestors.set(keyText(job), job);
     below = found.filter(({ status }) => status === "cancelled");

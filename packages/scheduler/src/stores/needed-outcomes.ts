@@ -17,12 +17,12 @@ export const MAX_ANCESTORS = 33;
  */
 export function parentMayRun(
   job: JobRecord,
-  find: (key: JobKey) => JobRecord | undefined,
+  find: (key: JobKey, child: JobRecord) => JobRecord | undefined,
 ): boolean {
   let below = job;
   for (let depth = 0; depth < MAX_ANCESTORS; depth += 1) {
     const key = parentKeyOf(below);
-    const ancestor = key && find(key);
+    const ancestor = key && find(key, below);
     if (ancestor === undefined) return false;
     if (ancestor.status !== "cancelled") return ancestor.status !== "succeeded";
     below = ancestor;

@@ -97,6 +97,13 @@ export function retriedTreesContract(name: string, storeAt: StoreAt): void {
       expect(await scheduler.delete("region-1")).toBe(true);
     });
 
+    it.each([1, 2])("ends with its root, whose id a new Job takes: %i below", async (depth) => {
+      const { scheduler } = await failedTree(storeAt, depth);
+      await scheduler.delete("root");
+      await scheduler.enqueue({ work: "root", id: "root", delaySeconds: DAY });
+      expect(await scheduler.delete("region-1")).toBe(true);
+    });
+
     it("is deleted whole by a call that also matches its root, as a dry run says", async () => {
       const { scheduler, ids } = await failedTree(storeAt, 3);
       const counts = [await scheduler.deleteMany({ dryRun: true }), await scheduler.deleteMany({})];
