@@ -91,7 +91,7 @@ it.each(["useValue", "useFactory"])("overriding SCHEDULER by %s opens no store",
   expect([openings, await replacement.schedules()]).toEqual([0, []]);
 });
 
-it("a returned Observable of RxJS gives resultError", async () => {
+it("a returned Observable of RxJS fails its Job", async () => {
   class Webhooks {
     @Work("webhook")
     deliver() {
@@ -103,7 +103,7 @@ it("a returned Observable of RxJS gives resultError", async () => {
   onTestFinished(() => app.close());
   const scheduler = app.get<Scheduler>(SCHEDULER);
   const { id } = await scheduler.enqueue({ work: "webhook" });
-  const { status, resultError } = await scheduler.waitFor(id);
-  expect(status).toBe("succeeded");
-  expect(resultError).toContain("lastValueFrom");
+  const { status, message } = await scheduler.waitFor(id);
+  expect(status).toBe("failed");
+  expect(message).toContain("lastValueFrom");
 });

@@ -4,7 +4,7 @@ import { isPermanentError, PermanentError } from "../model/errors.ts";
 import type { Handler, JobContext, Middleware, WorkDefinition } from "../model/handler.ts";
 import type { AnyHandler } from "../model/handler-context.ts";
 import { asMeshHandler } from "../model/handler-frame.ts";
-import { isObservable } from "../model/lost-values.ts";
+import { describeLoss, isObservable } from "../model/lost-values.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { exitCodeOf, messageOf } from "../model/thrown.ts";
 import { parseValue } from "../validation/schema.ts";
@@ -12,7 +12,7 @@ import { SNOOZE } from "./attempt/attempt.ts";
 import { encodeResult } from "./attempt/contracts.ts";
 import { type RateLimit, rateLimitOf } from "./attempt/rate-limit.ts";
 import { retryAfterMsOf } from "./attempt/retry-after.ts";
-import { encodeOrWarn, refuseObservable } from "./attempt/warnings.ts";
+import { encodeOrWarn } from "./attempt/warnings.ts";
 import { nextTurn, watcherOf } from "./calls/calls.ts";
 import { type ContextHandle, contextOf, enterHandler } from "./context.ts";
 
@@ -60,9 +60,10 @@ export function runHandler(
   handle.endAsSnoozed = () => end(failureOf(SNOOZE));
   void result.then(
     (value) => {
-      // Do not subscribe to a returned Observable: if the handler did too, its work would run
-      // twice.
-      if (isObservable(value)) return end({ ...SUCCESS, result: refuseObservable(handle) });
+      // Subscribing would do the work twice if the handler has subscribed too.
+      if (isObservable(value)) {
+        return end(failureOf(new PermanentError(describeLoss({ path: [], type: "Observable" }))));
+      }
       const checked = isOfDefinition ? encodeResult(handle, value) : undefined;
       if (checked) return checked.then((json) => end({ ...SUCCESS, result: json }));
       return end(isOfDefinition ? successOf(handle, value) : SUCCESS);

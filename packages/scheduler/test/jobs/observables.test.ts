@@ -17,7 +17,7 @@ const result = { "~standard": { validate: () => ({ value: "parsed" }) } };
 
 async function run(work: JobHandlers[string]) {
   const test = createTestScheduler({ now: "2027-03-01T12:00Z", work: { work } });
-  const { id } = await test.enqueue({ work: "work" });
+  const { id } = await test.enqueue({ work: "work", backoffLimit: 2 });
   await test.runUntil("2027-03-01T12:01Z");
   const warnings = test.events.filter(({ type }) => type === "worker.warning");
   return { job: await test.job(id), warnings: warnings.map(({ message }) => message) };
@@ -30,10 +30,9 @@ it.each<[string, JobHandlers[string]]>([
   ["a definition", { handler }],
   ["an async handler", { handler: async () => handler() }],
   ["a handler with a result schema", { handler, result }],
-])("an Observable that %s returns gives resultError and a warning", async (_, work) => {
-  const { job, warnings } = await run(work);
-  expect(job).toMatchObject({ status: "succeeded", resultError: advice });
-  expect(warnings).toEqual([advice]);
+])("an Observable that %s returns fails its Job without a retry", async (_, work) => {
+  const { job } = await run(work);
+  expect(job).toMatchObject({ status: "failed", message: advice, attempts: 1 });
 });
 
 it.each<[string, (context: HandlerContext) => unknown]>([

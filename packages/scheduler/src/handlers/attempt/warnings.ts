@@ -27,13 +27,6 @@ export function warn(handle: AttemptHandle, code: string, text: string, subject 
   emit({ ...jobEvent("worker.warning", record, { at: store.now(), message }), code });
 }
 
-/** Warns that a handler returned an Observable, and returns the JSON of that `Outcome`. */
-export function refuseObservable(handle: AttemptHandle): string {
-  const error = describeLoss({ path: [], type: "Observable" });
-  warn(handle, "valueNotStored", `in the result, ${error}`, "Observable");
-  return JSON.stringify({ error });
-}
-
 /** Encodes a value as the JSON of an `Outcome`, and warns if JSON loses a part of the value. */
 export function encodeOrWarn(
   handle: AttemptHandle,
