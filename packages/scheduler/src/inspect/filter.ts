@@ -160,20 +160,16 @@ export function checkFilter(call: FilterCall, filter: unknown, extra?: unknown):
   if (call !== "jobs" && call !== "counts") refuseUndefinedFields(call, filter as JobsFilter);
 }
 
-/**
- * A variable that is undefined by mistake must not turn a bulk change into one of all Jobs, nor
- * one of all queues, nor widen a deletion at all.
- */
+/** A variable that is undefined by mistake must not widen a change. */
 function refuseUndefinedFields(call: FilterCall, filter: JobsFilter): void {
   const fields = Object.keys(filter).filter((field) => field !== "dryRun");
   const unset = fields.filter((field) => Reflect.get(filter, field) === undefined);
-  const selectsAll = unset.length === fields.length;
-  const isRefused = selectsAll || call === "deleteMany" || unset.includes("queue");
-  if (unset.length === 0 || !isRefused) return;
+  if (unset.length === 0) return;
   const what = `${call}'s ${unset.join(" and ")} ${unset.length === 1 ? "is" : "are"} undefined`;
-  const alternative = selectsAll
-    ? "the filter {} to select all Jobs"
-    : `omit the field to ${call.replace("Many", "")} Jobs regardless of it`;
+  const alternative =
+    unset.length === fields.length
+      ? "the filter {} to select all Jobs"
+      : `omit the field to ${call.replace("Many", "")} Jobs regardless of it`;
   throw typeError("invalidArgument", `${what}: pass a value, or ${alternative}`);
 }
 

@@ -42,10 +42,12 @@ describe.each(["cancel", "retry", "promote", "delete"] as const)("%sMany", (verb
     expect(await (await setUp())[call]({ dryRun })).toEqual({ count: 2 });
   });
 
-  it(`${verb === "delete" ? "refuses" : "omits"} one undefined field among others`, async () => {
-    const result = (await setUp())[call]({ work: undefined, group: "red" });
-    if (verb === "delete") await expect(result).rejects.toThrow("work is undefined");
-    else expect(await result).toEqual({ count: 1 });
+  it.each(fields)("refuses an undefined %s among other fields", async (field) => {
+    const scheduler = await setUp();
+    await expect(
+      scheduler[call]({ work: "mail", group: "red", [field]: undefined }),
+    ).rejects.toThrow(`${field} is undefined`);
+    expect(await scheduler[call]({ work: "mail", group: "red" })).toEqual({ count: 1 });
   });
 
   it("over HTTP, refuses an empty parameter and selects all Jobs without any", async () => {
@@ -62,4 +64,15 @@ it("jobs and counts accept a filter whose fields are all undefined", async () =>
   const scheduler = await setUp();
   expect((await scheduler.jobs({ group: undefined })).items).toHaveLength(4);
   expect((await scheduler.counts({ namespace: undefined })).mail?.failed).toBe(2);
+});
+
+it("an undefined group neither pauses nor resumes the whole queue", async () => {
+  const scheduler = await setUp();
+  const isPaused = async () => (await scheduler.queues())[0]?.pause !== undefined;
+  const tenant = { group: undefined };
+  await expect(scheduler.pauseWork("mail", tenant)).rejects.toThrow("group is undefined");
+  expect(await isPaused()).toBe(false);
+  await scheduler.pauseWork("mail", { until: undefined, reason: undefined });
+  await expect(scheduler.resumeWork("mail", tenant)).rejects.toThrow("group is undefined");
+  expect(await isPaused()).toBe(true);
 });
