@@ -105,8 +105,7 @@ function* errors(journal: Journal, judged: Tally): Iterable<string> {
     if (method === "waitFor" && (error as Error)?.name === "AbortError") continue;
     if (isStoreError(error) && error.code === "locked" && rivalsOf(journal, call).length > 0)
       continue;
-    const isRefusal = isCallError(error) || (error as Error)?.name === "ScheduleSpecError";
-    if (error === undefined || isRefusal || (isStoreError(error) && isOffline)) continue;
+    if (error === undefined || isCallError(error) || (isStoreError(error) && isOffline)) continue;
     yield `${method} failed with ${error}`;
   }
 }

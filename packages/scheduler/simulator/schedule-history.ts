@@ -49,9 +49,6 @@ export function historiesOf({ schedules, calls, faults }: Journal): readonly His
 export const periodsAt = ({ periods }: History, at: number): readonly Period[] =>
   periods.filter((one, i) => one.earliestAt <= at && at <= (periods[i + 1]?.certainAt ?? at));
 
-const isRefusal = (error: unknown): boolean =>
-  isCallError(error) || (error as Error | undefined)?.name === "ScheduleSpecError";
-
 export const isSameSchedule = (a: Pick<CronJobInput, "name" | "key">, b: typeof a): boolean =>
   a.name === b.name && a.key === b.key;
 
@@ -61,7 +58,7 @@ function periodsOf(view: ScheduleView, calls: readonly Call[]): readonly Period[
   let periods: Period[] = [];
   let previous: Call | undefined;
   for (const call of calls.filter((one) => isEditOf(view, one))) {
-    if (isRefusal(call.error) || call.transaction === "rollback") continue;
+    if (isCallError(call.error) || call.transaction === "rollback") continue;
     if (call.error !== undefined || call.hasCrashed || call.from < (previous?.to ?? 0)) return [];
     previous = call;
     const last = periods.at(-1);

@@ -9,7 +9,7 @@ import { identityOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { randomId } from "../runtime/ids.ts";
 import { backfill, type WithLeftOut, withLeftOut, withoutRun } from "../schedules/backfill.ts";
-import type { Applied, CronJobInput, Edited, SuspendAll } from "../schedules/edit.ts";
+import type { Applied, CronJobInput, SuspendAll } from "../schedules/edit.ts";
 import {
   applySchedule,
   removeSchedule,
@@ -115,8 +115,6 @@ export interface ScheduleCalls {
   ): Promise<void>;
 }
 
-const appliedOf = ({ before: _, after: __, ...applied }: Edited): Applied => applied;
-
 /** `ready` opens the store at the first call; `works` names the handlers of this process. */
 export function scheduleCalls(
   ready: (transaction?: unknown) => Promise<Runtime>,
@@ -135,11 +133,11 @@ export function scheduleCalls(
       const runtime = await ready(transaction);
       const mode = { mustBeNew: false, dryRun: false, transaction };
       const edited = await applySchedule(runtime, cronJob, namespaceOf(options), mode);
-      const applied = appliedOf(edited as Edited);
+      const { outcome, warnings, passedOver } = edited as Applied;
       const { work } = cronJob.jobTemplate;
       await runtime.definitions?.refresh([work], transaction)?.catch(ignoreEnded);
       const unknown = unknownHandler(work, runtime.definitions?.names() ?? []);
-      return { ...applied, warnings: [...applied.warnings, ...unknown] };
+      return { outcome, warnings: [...warnings, ...unknown], ...(passedOver && { passedOver }) };
     },
     async why(schedule, options) {
       const key = scheduleKey("why", schedule, options);

@@ -2,7 +2,7 @@
 // calls in TypeScript. The database has only checked their names, types and sizes.
 
 import { type Instant, quote } from "@mesh/input";
-import { currentTask, isJobSpecError } from "@mesh/jobs";
+import { currentTask } from "@mesh/jobs";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import { isCallError, unknownJob } from "../model/errors.ts";
 import type { SchedulerEvent } from "../model/events.ts";
@@ -111,7 +111,7 @@ async function problemOf(check: () => unknown): Promise<string | undefined> {
     await check();
     return undefined;
   } catch (error) {
-    if (!isCallError(error) && !isJobSpecError(error)) throw error;
+    if (!isCallError(error)) throw error;
     return error.message;
   }
 }

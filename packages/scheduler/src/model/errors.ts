@@ -1,4 +1,6 @@
+import { isScheduleSpecError } from "@mesh/concurrency";
 import { hasBrand, setBrand } from "@mesh/input";
+import { isJobSpecError } from "@mesh/jobs";
 import type { JobKey } from "./records.ts";
 
 const CALL_ERROR = /* @__PURE__ */ Symbol.for("@mesh/scheduler/CallError");
@@ -12,14 +14,15 @@ export type CallErrorCode =
   | "notFound"
   | "timeout";
 
-/** A `TypeError` or `RangeError` with which the scheduler refused a call. Nothing was stored. */
+/** The error with which the scheduler refused a call. Nothing was stored. */
 export interface CallError extends Error {
-  readonly code: CallErrorCode;
+  /** For an invalid Job or schedule, the code of its first problem, such as `limit.range`. */
+  readonly code: CallErrorCode | `${string}.${string}`;
 }
 
 /** True for a refused call, also from another copy of this package or another realm. */
 export function isCallError(error: unknown): error is CallError {
-  return hasBrand(error, CALL_ERROR);
+  return hasBrand(error, CALL_ERROR) || isJobSpecError(error) || isScheduleSpecError(error);
 }
 
 export function typeError(code: CallErrorCode, message: string): CallError {

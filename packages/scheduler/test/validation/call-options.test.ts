@@ -1,6 +1,6 @@
 import { runInNewContext } from "node:vm";
 import { describe, expect, it } from "vitest";
-import { createScheduler } from "../../src/index.ts";
+import { createScheduler, isCallError } from "../../src/index.ts";
 import type { InternalStore } from "../../src/stores/store.ts";
 import { createTestScheduler } from "../../src/testing.ts";
 import { intercept } from "../support/intercept.ts";
@@ -211,4 +211,31 @@ it("apply hands the caller's transaction to the store", async () => {
     transaction,
   });
   expect(seen).toEqual([transaction]);
+});
+
+describe("what a route may pass on", () => {
+  it.each<[string, (test: Test) => Promise<unknown>]>([
+    ["an expression", (test) => test.apply({ ...nightly, schedule: "0 24 * * *" })],
+    ["a time zone", (test) => test.apply({ ...nightly, timezone: "Mars/Olympus" })],
+    ["a synced schedule", (test) => test.sync([{ ...nightly, schedule: "x" }], { owner: "shop" })],
+    ["a retry policy", (test) => test.enqueue({ work: "report", backoffLimit: -1 })],
+    ["a Job of a list", (test) => test.enqueueMany([{ work: "report", backoffLimit: -1 }])],
+    ["an input", (test) => test.enqueue({ work: "report", input: 1n })],
+  ])("isCallError knows the refusal of %s", async (_, call) => {
+    const error = await call(fresh()).catch((thrown: unknown) => thrown);
+    expect(isCallError(error) && error.code).toMatch(/^(invalidArgument|[a-z-]+\.[a-z.-]+)$/);
+  });
+
+  it("apply returns only its declared fields", async () => {
+    const test = fresh();
+    const results = [
+      await test.apply(nightly),
+      await test.apply({ ...nightly, schedule: "0 3 * * *" }),
+    ];
+    await test.remove("nightly");
+    results.push(await test.apply(nightly));
+    expect(results).toEqual(
+      ["created", "updated", "created"].map((outcome) => ({ outcome, warnings: [] })),
+    );
+  });
 });

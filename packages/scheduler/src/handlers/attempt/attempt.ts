@@ -1,5 +1,5 @@
 import { mapOf } from "@mesh/input";
-import { currentTask, isJobSpecError } from "@mesh/jobs";
+import { currentTask } from "@mesh/jobs";
 import { isCallError, PermanentError } from "../../model/errors.ts";
 import type { CompleteOptions } from "../../model/handler.ts";
 import { readJob } from "../../model/job-state.ts";
@@ -47,8 +47,8 @@ export async function asPermanent<T>(call: string, run: () => T | Promise<T>): P
   try {
     return await run();
   } catch (error) {
-    if (!isCallError(error) && !isJobSpecError(error)) throw error;
-    const { message, code } = error as Error & { readonly code?: string };
+    if (!isCallError(error)) throw error;
+    const { message, code } = error;
     throw Object.assign(new PermanentError(`${call}: ${message}`), { code });
   }
 }

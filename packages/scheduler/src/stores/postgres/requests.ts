@@ -1,4 +1,3 @@
-import { isJobSpecError } from "@mesh/jobs";
 import { isCallError } from "../../model/errors.ts";
 import type { Columns, Run } from "../database.ts";
 import type { Converter, RequestScope, RequestsLeft, StoredRequest } from "../requests.ts";
@@ -27,7 +26,7 @@ const KEPT_REFUSALS = 200;
 /** The SQLSTATE classes of invalid data, a constraint, a size limit, and a trigger's exception. */
 const REFUSED = /^(22|23|54|P0)...$/;
 const isRefused = (error: unknown): boolean =>
-  isCallError(error) || isJobSpecError(error) || REFUSED.test(sqlStateOf(error));
+  isCallError(error) || REFUSED.test(sqlStateOf(error));
 
 const REQUEST_KEY: Columns = [...JOB_KEY, ["kind", "kind", "text"], ["seq", "seq", "bigint"]];
 
