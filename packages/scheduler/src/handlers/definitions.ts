@@ -169,13 +169,7 @@ export function definitionsOf(
       awaitsDefaults: awaitsDeclared,
     }),
     defaultsOf: (name) => own.defaults.get(name),
-    perProcess: () =>
-      new Map(
-        directory.queues.flatMap(({ name, limits = "{}" }) => {
-          const limit: number | undefined = JSON.parse(limits).concurrency?.perProcess;
-          return limit === undefined ? [] : [[name, limit]];
-        }),
-      ),
+    limitsOf: (name) => JSON.parse(directory.find(name).limits ?? "{}"),
     hasOnFailed: (name) => (handlers.has(name) ? own.hooks : storedHooks).has(name),
     names: () => [...new Set([...handlers.keys(), ...own.described.keys(), ...stored.keys()])],
     complete,

@@ -20,13 +20,17 @@ export interface Refusal {
   readonly seconds: number;
 }
 
+/** Limits per group mean that each group has its own quota, so the other groups go on. */
 export function refusalOf(
+  { definitions }: Runtime,
   record: JobRecord,
-  queue: string,
-  { seconds, scope }: { readonly seconds: number; readonly scope: "queue" | "group" },
+  { seconds, scope }: { readonly seconds: number; readonly scope: "queue" | "group" | undefined },
 ): Refusal {
-  const groupKey = scope === "group" ? flowOf(record).groupKey : NO_GROUP;
-  return { record, scope: { work: queue, groupKey }, seconds };
+  const work = definitions?.queueOf(record.work) ?? record.work;
+  const { concurrency, rateLimit } = definitions?.limitsOf(work) ?? {};
+  const isOfGroup = scope ? scope === "group" : concurrency?.perGroup || rateLimit?.perGroup;
+  const groupKey = isOfGroup ? flowOf(record).groupKey : NO_GROUP;
+  return { record, scope: { work, groupKey }, seconds };
 }
 
 /** Resolves with whether the pause was stored, and never rejects. */

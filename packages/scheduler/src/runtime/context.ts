@@ -1,3 +1,4 @@
+import type { FlowLimits } from "@mesh/concurrency";
 import type { ZoneSource } from "@mesh/cron";
 import type { SchedulerEvent } from "../model/events.ts";
 import type {
@@ -117,8 +118,8 @@ export interface Definitions {
   defaultsOf(work: string): JobDefaults | undefined;
   /** That fact of a new Job. Undefined if a worker is known to have declared its handler. */
   awaitsDefaults(job: Pick<WorkSpec, "work" | "backoffLimit">): RunFacts["awaitsDefaults"];
-  /** The `perProcess` limits in force, by queue, as of the last `declare`. */
-  perProcess(): ReadonlyMap<string, number>;
+  /** The limits in force for a queue, or for a handler's queue, as of the last `declare`. */
+  limitsOf(name: string): FlowLimits;
   /** Refuses the name of a queue, and an input that its schema refuses. Undefined without one. */
   checkInput(
     job: { readonly work: string; readonly input?: unknown },

@@ -165,9 +165,8 @@ async function runAttempt(
     if (type === "job.cancelled") following = inNeutralContext(() => following.then(follow));
   };
   watchers.add(watch);
-  const queue = runtime.definitions?.queueOf(record.work) ?? record.work;
   const pause = (limit: RateLimit): Promise<boolean> =>
-    pauserOf(runtime)(refusalOf(record, queue, limit));
+    pauserOf(runtime)(refusalOf(runtime, record, limit));
   const ending = await new Promise<AttemptEnding>((end) =>
     runHandler(handler, { runtime, attempt, spec, signal, pause, tools: undefined }, end),
   );

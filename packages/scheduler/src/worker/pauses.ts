@@ -26,7 +26,7 @@ export async function pauseFor(
   record: JobRecord,
   limit: RateLimit,
 ): Promise<boolean> {
-  const refusal = refusalOf(record, queueOf(worker.queues, record).name, limit);
+  const refusal = refusalOf(worker.runtime, record, limit);
   const { scope } = refusal;
   const { workers, pausing } = siblingsOf(worker);
   pausing.add(scope);

@@ -253,12 +253,13 @@ function limitChecker(worker: WorkerState): () => void {
   let warned: ReadonlySet<string> = new Set();
   return () => {
     const { concurrency, works } = worker;
-    const served = new Set(works.map((work) => definitions?.queueOf(work)));
+    const served = new Set(works.map((work) => definitions?.queueOf(work) ?? work));
     const before = warned;
     const current = new Set<string>();
     warned = current;
-    for (const [work, limit] of definitions?.perProcess() ?? []) {
-      if (limit <= concurrency || !served.has(work)) continue;
+    for (const work of served) {
+      const limit = definitions?.limitsOf(work).concurrency?.perProcess ?? 0;
+      if (limit <= concurrency) continue;
       const message =
         `${work} has concurrency.perProcess ${limit}, ` +
         `but this worker's concurrency is ${concurrency} for all handlers: ` +

@@ -48,7 +48,7 @@ export function rateLimitContract(name: string, storeAt?: StoreAt): void {
   /** The handlers `a` and `b` are refused once for each input that starts with `!`. */
   function setUp(
     definition: Omit<WorkDefinition, "handler"> = {},
-    { scope, before }: { scope?: "group"; before?: () => Promise<unknown> } = {},
+    { scope, before }: { scope?: "group" | "queue"; before?: () => Promise<unknown> } = {},
   ) {
     const calls: string[] = [];
     const refused = new Set<string>();
@@ -106,6 +106,20 @@ export function rateLimitContract(name: string, storeAt?: StoreAt): void {
       await add("4", { startAt: at(2) });
       const calls = [await callsAt(0), await callsAt(1), await callsAt(29), await callsAt(30)];
       expect(calls).toEqual(["!1", "3", "4", "!1 2"]);
+    });
+
+    it.each([
+      [{ concurrency: { perGroup: 2 } }, undefined, "2"],
+      [{ rateLimit: { starts: 9, perSeconds: 1, perGroup: true } }, undefined, "2"],
+      [{ concurrency: { perGroup: 2 } }, "queue", ""],
+      [{ concurrency: { global: 2 } }, undefined, ""],
+      [{ ordered: true }, undefined, ""],
+    ] as const)("under %j with the scope %s, another group runs %j", async (limits, scope, ran) => {
+      const { add, callsAt } = setUp(limits, scope && { scope });
+      await add("!1", { group: "noisy" });
+      await add("2", { group: "quiet", startAt: at(1) });
+      await add("3", { group: "noisy", startAt: at(1) });
+      expect([await callsAt(0), await callsAt(29)]).toEqual(["!1", ran]);
     });
 
     it("pauses the queue for a Job without a group", async () => {

@@ -47,7 +47,7 @@ describe("the options of RateLimitError", () => {
       name: "RateLimitError",
       message: `rate limited for ${expected} s`,
       seconds: expected,
-      scope: "queue",
+      scope: undefined,
       cause: "429",
     });
   });

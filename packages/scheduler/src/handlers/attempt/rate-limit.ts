@@ -26,11 +26,11 @@ export class RateLimitError extends Error {
   /** The length of the pause: rounded up, at least 1 (also for `NaN`), and at most a day. */
   readonly seconds: number;
   /** For a Job without a group, `"group"` pauses the queue. */
-  readonly scope: "queue" | "group";
+  readonly scope: "queue" | "group" | undefined;
 
   constructor(options: {
     readonly seconds: number;
-    /** `"queue"` by default. */
+    /** By default `"group"` if the queue has a `perGroup` limit, and else `"queue"`. */
     readonly scope?: "queue" | "group" | undefined;
     readonly cause?: unknown;
   }) {
@@ -38,7 +38,7 @@ export class RateLimitError extends Error {
     const seconds = pauseSeconds(options.seconds);
     super(`rate limited for ${seconds} s`, options);
     this.seconds = seconds;
-    this.scope = options.scope ?? "queue";
+    this.scope = options.scope;
     setBrand(this, RATE_LIMIT_ERROR);
   }
 }
