@@ -51,13 +51,42 @@ export const mayHoldSecret = (text: string): boolean => /\/\/.*@|\?.*=|\s-/.test
 
 /** The value of a field without the credentials of a URL, and without the options of a command. */
 export function redactErrorField(text: string, field: string): string {
-  const masked = withoutUrlSecrets(text).replace(/\/\/[^\s/"]*@/g, `//${OMITTED}@`);
+  const masked = withoutCredentials(text).replace(/\/\/[^\s/"]*@/g, `//${OMITTED}@`);
   const isCommand = /cmd|command|shortMessage/i.test(field);
   return isCommand ? masked.replace(/ --?[a-z].*/is, ` ${OMITTED}`) : masked;
 }
 
+/** The name of a setting that holds a credential. `max_tokens` and `key` are none. */
+const SETTING =
+  "([\\w-]{0,60}(?:passw(?:or)?d|passphrase|pwd|secret|token|" +
+  "(?:api|auth|access|account|private|secret).?key))";
+const QUOTED = `"(?:[^"\\\\\\n]|\\\\.)+"?|'(?:[^'\\\\\\n]|\\\\.)+'?`;
+/** `name=value` of a connection string or a command, `--name value`, and `{ name: "value" }`. */
+const SETTINGS = /* @__PURE__ */ [
+  `((?<![\\w-])${SETTING} ?= ?)(${QUOTED}|[^\\s"';&]+)`,
+  `((?<![\\w-])--${SETTING} )(${QUOTED}|[^\\s-]\\S{3,})`,
+  `((?<=^|[{,\\n])[ \\t]{0,40}["']?${SETTING}["']?: ?)(${QUOTED})`,
+].map((source) => new RegExp(source, "gi"));
+const AUTHORIZATION = /(\bBearer |\bAuthorization\W{1,4}(?:Basic|Token) )([\w.~+/=-]{8,})/gi;
+
+/** Masks the credentials in the text of any error that is stored. */
+export function withoutCredentials(text: string): string {
+  return SETTINGS.reduce(
+    (masked, setting) => masked.replace(setting, maskSetting),
+    withoutUrlSecrets(text),
+  ).replace(AUTHORIZATION, (whole, start, value) =>
+    /^[A-Z]?[a-z]+\.?$/.test(value) ? whole : start + OMITTED,
+  );
+}
+
+function maskSetting(whole: string, start: string, name: string, value: string): string {
+  if (PLAIN_NAME.test(name) || /^(undefined\b|null\b|\[omitted\])/.test(value)) return whole;
+  const quote = /^["']/.exec(value)?.[0] ?? "";
+  return start + quote + OMITTED + quote;
+}
+
 /** The message without the password of a URL, or the parameters that are credentials. */
-export const withoutUrlSecrets = (message: string): string =>
+const withoutUrlSecrets = (message: string): string =>
   message
     .replace(/(?<=\/\/[^\s/":@]*:)[^\s/"]*(?=@)/g, OMITTED)
     .replace(/([?&#;]([\w.%[\]-]{1,100})=)([^\s&"#?;]+)/g, (parameter, start, name, value) =>

@@ -7,7 +7,7 @@ import {
   isRequest,
   OMITTED,
   redactErrorField,
-  withoutUrlSecrets,
+  withoutCredentials,
 } from "./credentials.ts";
 import { ChildFailedError, PermanentError, StoreError } from "./errors.ts";
 
@@ -124,7 +124,7 @@ function encodeError(thrown: unknown, classes: ErrorClasses) {
     if (value === null || typeof value === "boolean") return value;
     if (typeof value === "string" && hidden > 0) return key === "method" ? value : OMITTED;
     if (typeof value === "string")
-      return TEXT_FIELDS.includes(key) ? withoutUrlSecrets(value) : redactErrorField(value, key);
+      return TEXT_FIELDS.includes(key) ? withoutCredentials(value) : redactErrorField(value, key);
     if (typeof value === "number") return Number.isFinite(value) ? value : ["number", `${value}`];
     if (typeof value === "bigint") return ["bigint", `${value}`];
     const isCut = path.includes(value) || path.length > MAX_DEPTH || ++count > MAX_VALUES;

@@ -1,5 +1,5 @@
 import { fitText, MAX_MESSAGE_BYTES } from "@mesh/jobs/internal";
-import { isPrivateField, mayHoldSecret, OMITTED } from "./credentials.ts";
+import { isPrivateField, mayHoldSecret, OMITTED, withoutCredentials } from "./credentials.ts";
 
 /** An error can have an `exitCode` of its own, for the rules of a `failurePolicy`. */
 export function exitCodeOf(error: unknown, fallback = 1): number {
@@ -35,7 +35,7 @@ const NO_TEXT = "the handler threw a value that has no text";
 
 /**
  * A thrown value as at most 4 KiB of text: its message, `code`, own fields, first stack frames,
- * `errors` and chain of causes. Never throws.
+ * `errors` and chain of causes, without credentials. Never throws.
  */
 export function messageOf(error: unknown): string {
   const own = [...describe(error, "", ""), ...framesOf(error)];
@@ -47,9 +47,12 @@ export function messageOf(error: unknown): string {
 
 /** The name of a thrown value, and a one-line summary of it. Never throws. */
 export function headlineOf(error: unknown): { readonly name: string; readonly message: string } {
-  const [message = ""] = fitText(headOf(error), MAX_MESSAGE_BYTES).split("\n", 1);
+  const [message = ""] = fitText(masked(headOf(error)), MAX_MESSAGE_BYTES).split("\n", 1);
   return { name: nameOf(error), message };
 }
+
+/** More than can be kept is masked, because a URL that is cut before its `@` has no password. */
+const masked = (text: string): string => withoutCredentials(text.slice(0, 2 * MAX_MESSAGE_BYTES));
 
 function nestedLines(error: unknown, indent: string, seen: Set<unknown>): string[] {
   const visit = (value: unknown, label: string, inner: string): string[] => {
@@ -65,14 +68,14 @@ function nestedLines(error: unknown, indent: string, seen: Set<unknown>): string
     .slice(0, MAX_ITEMS)
     .flatMap((key) => visit(fieldOf(errors, key), `errors[${key}]: `, `${indent}  `));
   if (keys.length > MAX_ITEMS) lines.push(`${indent}  ... ${keys.length - MAX_ITEMS} more errors`);
-  if (typeof errors === "string") lines.push(`${indent}  errors: ${errors}`);
+  if (typeof errors === "string") lines.push(`${indent}  errors: ${masked(errors)}`);
   const cause = fieldOf(error, "cause");
   return cause === undefined ? lines : [...lines, ...visit(cause, "Caused by: ", indent)];
 }
 
 /** Each detail has its own line, so that it survives when the message is truncated. */
 function describe(value: unknown, label: string, indent: string): readonly string[] {
-  const lines = [`${indent}${label}${escapeLines(headOf(value).slice(0, MAX_MESSAGE_BYTES + 1))}`];
+  const lines = [`${indent}${label}${escapeLines(masked(headOf(value)))}`];
   const code = fieldOf(value, "code");
   if (typeof code === "string" || typeof code === "number") {
     // Quotes tell the SQLSTATE "23505" from the number, for `errorFrom`.
@@ -143,11 +146,11 @@ function fieldsOf(value: unknown, depth: number, omitted: readonly string[] = []
 
 /** Only plain data is expanded: an instance of a class may be a socket or a client. */
 function dataOf(value: unknown, depth: number): string {
-  if (typeof value === "string") return JSON.stringify(value.slice(0, MAX_MESSAGE_BYTES));
+  if (typeof value === "string") return JSON.stringify(masked(value).slice(0, MAX_MESSAGE_BYTES));
   if (!isObject(value)) return String(value);
   if (depth < MAX_DEPTH && isArray(value)) return fieldsOf(value, depth + 1) || "[]";
   if (depth < MAX_DEPTH && isPlain(value)) return fieldsOf(value, depth + 1) || "{}";
-  if (typeof fieldOf(value, "message") === "string") return headOf(value);
+  if (typeof fieldOf(value, "message") === "string") return masked(headOf(value));
   return safely(() => Date.prototype.toISOString.call(value)) ?? "[object]";
 }
 
