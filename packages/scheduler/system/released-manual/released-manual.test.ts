@@ -16,6 +16,7 @@ import { OMISSIONS, PLACE_ORDERS, SEQUELS } from "./surroundings.ts";
  */
 const EXCUSED: Readonly<Record<string, string>> = {
   "docs/pure/declaration.md:80": "set `backoffLimit: 0` before you upgrade",
+  "docs/pure/cron-time-zones.md:34": 'To keep skipping and doubling it, set `dst: "Literal"`',
 };
 
 const TUTORIAL = "docs/library/tutorial.md";

@@ -79,7 +79,7 @@ describe.each(releases)("a process of %s", (_, release) => {
     const old = connect(release, {}, clock).scheduler;
     await old.apply(hourly);
     const { scheduler } = connect(current, { task() {} }, clock);
-    await scheduler.runDue();
+    await scheduler.counts();
 
     at += 3_600_000;
     await expect(old.runDue()).rejects.toThrow(FENCED);
@@ -87,6 +87,8 @@ describe.each(releases)("a process of %s", (_, release) => {
     expect(await scheduler.runs()).toEqual([]);
     await scheduler.runDue();
     expect(await scheduler.runs()).toMatchObject([{ status: "succeeded" }]);
+    // The decision has stored the schedule in a version that the older process cannot read.
+    await expect(old.apply({ ...hourly, schedule: "5 * * * *" })).rejects.toThrow("a newer one");
   });
 
   it("under load hands over to the new release, and each Job runs once", async () => {
