@@ -92,7 +92,7 @@ describe.skipIf(!serverUrl)("a debounce key past its maxSeconds", () => {
         ),
       );
   const pause = (group?: string) => (queue: ReturnType<typeof cluster>) =>
-    queue.start(1).then(() => queue.client.pauseWork("task", { group }));
+    queue.start(1).then(() => queue.client.pauseWork("task", group ? { group } : {}));
   const runPredecessor = async (queue: ReturnType<typeof cluster>) => {
     await queue.start(1);
     await queue.enqueue([{ input: "first", debounce: { key: "stock", seconds: 0 } }]);

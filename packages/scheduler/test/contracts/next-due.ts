@@ -104,7 +104,7 @@ function law(make: StoreAt): void {
       fc.asyncProperty(limits, jobs, pause, async (definition, list, paused) => {
         const { scheduler, clock, ran } = hostOf(make, failOnce, definition);
         await scheduler.pauseWork("a", {
-          group: paused.group,
+          ...(paused.group && { group: paused.group }),
           until: START + paused.seconds * 1000,
         });
         await scheduler.enqueueMany(list.map((fields) => ({ work: "a", ...retry, ...fields })));

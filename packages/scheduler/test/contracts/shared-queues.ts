@@ -200,12 +200,13 @@ function limits(make: MakeStore): void {
     ["b", "media", "x"],
   ])("is paused by the name %s and resumed by %s, group %s", async (first, second, group) => {
     const { media, enqueue, producer } = worldOf(make);
-    await producer.pauseWork(first, { group, reason: "full disk" });
+    const scope = group ? { group } : {};
+    await producer.pauseWork(first, { ...scope, reason: "full disk" });
     await enqueue("a1 b2", { group: "x" });
     const scheduler = media();
     expect((await scheduler.runDue()).count).toBe(0);
     expect((await producer.whyJob("b2"))?.message).toContain("is paused (full disk)");
-    await producer.resumeWork(second, { group });
+    await producer.resumeWork(second, scope);
     expect((await scheduler.runDue()).count).toBe(2);
   });
 

@@ -177,12 +177,12 @@ export async function claimWorld(
       }
     },
     async pause({ name, pauses }: ModelQueue, group?: string, until?: number): Promise<void> {
-      await scheduler.pauseWork(name, { group, until });
+      await scheduler.pauseWork(name, { ...(group && { group }), until });
       pauses.set(group ?? "", Math.max(pauses.get(group ?? "") ?? 0, until ?? Infinity));
       timers.add(until);
     },
     async resume({ name, pauses }: ModelQueue, group?: string): Promise<void> {
-      await scheduler.resumeWork(name, { group });
+      await scheduler.resumeWork(name, group ? { group } : {});
       pauses.delete(group ?? "");
     },
     /** Moves the clock and lets reservations expire. A lease counts until its attempt ends. */
