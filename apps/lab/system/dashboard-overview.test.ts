@@ -317,7 +317,7 @@ inChromium("the dashboard of a queue", () => {
     const { page } = await openPage(browser, `${service.url}#/workers`);
     onTestFinished(() => page.context().close());
     expect(await rowOf(page, "mail").textContent()).toMatch(/0 of 10 in use.*(now|ago)$/);
-    await service.scheduler.stop();
+    await service.scheduler.stop({ drainSeconds: 0 });
     await page.reload();
     await waitForText(page, "No worker is running.");
   });

@@ -58,7 +58,7 @@ export async function startDashboardService(options: ServiceOptions): Promise<Da
     const closed = new Promise((done) => server.close(done));
     server.closeAllConnections();
     await closed;
-    await scheduler.stop();
+    await scheduler.stop({ drainSeconds: 0 });
   };
   return {
     scheduler,

@@ -51,7 +51,7 @@ export async function startIncident(options: IncidentOptions = {}): Promise<Inci
   const stop = async (): Promise<void> => {
     server.close();
     server.closeAllConnections();
-    await scheduler.stop();
+    await scheduler.stop({ drainSeconds: 0 });
     await remove();
   };
   try {

@@ -26,7 +26,7 @@ const terminated = once(process, "SIGTERM");
 await scheduler.start({ concurrency: 1 });
 await terminated;
 // Keep the drain below your platform's kill timeout, and close your own pool only afterwards.
-await scheduler.stop({ drainSeconds: 25 });
+await scheduler.stop();
 
 assert.deepEqual(finished, ["first"]);
 console.log("the running Job finished, and the waiting one did not start");

@@ -33,7 +33,7 @@ export function createLifecycle(
     enqueueOnly,
     concurrency,
     prefetch,
-    drainSeconds = 25,
+    drainSeconds,
     ...settings
   } = options;
   const providers = [...discovery.getProviders(), ...discovery.getControllers()];

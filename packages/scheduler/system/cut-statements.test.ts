@@ -74,7 +74,9 @@ async function startLane() {
     },
   });
   const client = createScheduler({ store: postgresStore(admin, { schema }) });
-  onTestFinished(async () => void (await Promise.all([worker.stop(), client.stop()])));
+  onTestFinished(
+    async () => void (await Promise.all([worker.stop({ drainSeconds: 0 }), client.stop()])),
+  );
   await worker.start();
   const jobs = async (): Promise<string[]> => {
     const text = `select work || ' ' || status as job from ${schema}.jobs order by 1`;

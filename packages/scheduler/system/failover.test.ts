@@ -24,7 +24,7 @@ async function setUp(work: JobHandlers, config: pg.PoolConfig = {}, leaseSeconds
   onTestFinished(async () => {
     // A silent transaction would keep the schema from being dropped.
     proxy.disconnect();
-    await worker.stop();
+    await worker.stop({ drainSeconds: 0 });
   });
   const jobs = async () =>
     (await admin.query(`select status, last_error from ${schema}.job_view`)).rows;

@@ -33,7 +33,7 @@ function setUp() {
     const store = postgresStore(pool, { schema, now: () => clock.now });
     const onEvent = (event: SchedulerEvent) => void events.push(event);
     const scheduler = createScheduler({ store, work, onEvent, ...options });
-    onTestFinished(() => scheduler.stop());
+    onTestFinished(() => scheduler.stop({ drainSeconds: 0 }));
     return scheduler;
   };
   const scheduler = newScheduler();

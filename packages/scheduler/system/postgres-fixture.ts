@@ -28,7 +28,7 @@ export function postgresFixture() {
       const store = postgresStore(pool, { schema, listen });
       const onEvent = (event: SchedulerEvent): void => void events.push(event);
       const scheduler = createScheduler({ store, onEvent, work: { mail: (): void => undefined } });
-      onTestFinished(() => scheduler.stop());
+      onTestFinished(() => scheduler.stop({ drainSeconds: 0 }));
       return { scheduler, store };
     },
     /** Locks a table, and returns the function that unlocks it. */

@@ -42,7 +42,7 @@ export async function sqlCallsFixture() {
           if (/problem|unreachable/.test(event.type)) problems.push(event);
         },
       });
-      onTestFinished(() => scheduler.stop());
+      onTestFinished(() => scheduler.stop({ drainSeconds: 0 }));
       return scheduler;
     },
     /** A connection with an open transaction. */

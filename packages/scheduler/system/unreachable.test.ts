@@ -72,7 +72,7 @@ it("a worker waits out a database outage, and repeats no finished attempt", asyn
   // One outage is one event, however many parts of the scheduler notice it.
   expect(saw("store.unreachable")).toHaveLength(1);
   expect(saw("store.reachable")).toHaveLength(1);
-  await scheduler.stop();
+  await scheduler.stop({ drainSeconds: 0 });
   await pool.end();
 });
 
@@ -104,7 +104,7 @@ it("a scheduler can be stopped during a database outage, and another takes over"
   cut();
   await waitUntil(() => aborted.length === 1, "the end of the lease");
   expect(aborted).toEqual(["its lease was lost"]);
-  await first.stop();
+  await first.stop({ drainSeconds: 0 });
   await pool.end();
 
   const attempts: number[] = [];
@@ -116,7 +116,7 @@ it("a scheduler can be stopped during a database outage, and another takes over"
   await second.start();
   await waitUntil(() => attempts.length === 1);
   expect(attempts).toEqual([2]);
-  await second.stop();
+  await second.stop({ drainSeconds: 0 });
   await direct.end();
 });
 
@@ -147,7 +147,7 @@ it("connections that stop responding are replaced", async () => {
     .toEqual(ids.map(() => "succeeded"));
   // No attempt was repeated, because the process kept its results.
   expect(attempts).toHaveLength(40);
-  await scheduler.stop();
-  await other.stop();
+  await scheduler.stop({ drainSeconds: 0 });
+  await other.stop({ drainSeconds: 0 });
   await Promise.all([pool.end(), direct.end()]);
 });

@@ -54,4 +54,4 @@ app.post("/tenants/:tenant/reports", async ({ params: { tenant } }, response) =>
   response.status(202).json({ id, waiting: await scheduler.whyJob(id) });
 });
 app.listen(Number(PORT), "127.0.0.1", () => console.log("ready"));
-process.once("SIGTERM", () => scheduler.stop({ drainSeconds: 25 }).then(() => process.exit()));
+process.once("SIGTERM", () => scheduler.stop().then(() => process.exit()));

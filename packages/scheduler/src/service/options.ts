@@ -143,11 +143,14 @@ export function checkStart(options: unknown): void {
 
 /** How a scheduler stops. */
 export interface StopOptions {
-  /** How long running handlers may continue before their signals are aborted; 0 unless given. */
+  /** How long running handlers may continue before their signals are aborted; 25 by default. */
   readonly drainSeconds?: number | undefined;
 }
 
-/** Whoever passes such a name expects a drain, and must not get an abort instead. */
+/** Kubernetes kills a process 30 seconds after it asks it to stop. */
+const DRAIN_SECONDS = 25;
+
+/** Whoever passes such a name expects a drain of that length. */
 const LIKE_AN_OPTION = /drain|grace|second|timeout|wait/i;
 
 /**
@@ -156,10 +159,10 @@ const LIKE_AN_OPTION = /drain|grace|second|timeout|wait/i;
  */
 export function drainMsOf(given: unknown): number {
   if (typeof given === "number" && given > 0) {
-    const message = `stop(${given}) does not drain: call stop({ drainSeconds: ${given} })`;
+    const message = `stop ignores a number: call stop({ drainSeconds: ${given} })`;
     process.emitWarning(message, "SchedulerWarning");
   }
-  if (typeof given !== "object" || given === null) return 0;
+  if (typeof given !== "object" || given === null) return DRAIN_SECONDS * 1000;
   const isPlain = Object.getPrototypeOf(Object.getPrototypeOf(given) ?? Object.prototype) === null;
   const unknown = isPlain ? Object.keys(given).filter((name) => name !== "drainSeconds") : [];
   if (unknown.some((name) => LIKE_AN_OPTION.test(name)))
@@ -168,7 +171,7 @@ export function drainMsOf(given: unknown): number {
     const message = `stop does not use ${unknown.join(", ")}: its only option is drainSeconds`;
     process.emitWarning(message, "SchedulerWarning");
   }
-  const { drainSeconds = 0 } = given as StopOptions;
+  const { drainSeconds = DRAIN_SECONDS } = given as StopOptions;
   check({ drainSeconds }, mapOf({ drainSeconds: duration }), "stop received invalid options");
   return durationMs(drainSeconds);
 }

@@ -50,10 +50,10 @@ export interface Scheduler<W extends WorkByName = Handlers> extends SchedulerCal
   /**
    * Claims no more Jobs, lets running handlers finish within `drainSeconds`, and then stops. It
    * also ends calls of `runDue`, and a further call with a shorter drain cuts this one short. It
-   * waits for handlers and `onEvent`, so awaiting it in one of them can last the grace period.
+   * waits for handlers and `onEvent`, so awaiting it in one of them can last both periods.
    */
   stop(options: StopOptions | undefined): Promise<void>;
-  /** Aborts the signals at once, waits up to `graceSeconds` for handlers and `onEvent`. */
+  /** The same with a drain of 25 seconds. It can be passed as a signal handler. */
   stop(): Promise<void>;
   /** Serves the dashboard and its API, under any path, for web-standard requests. */
   readonly handler: (request: Request) => Promise<Response>;

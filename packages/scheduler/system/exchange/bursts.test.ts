@@ -17,7 +17,7 @@ async function cluster({ concurrency = 1, limits = {} } = {}) {
   const { newPool, schema, admin } = postgresFixture();
   const newProducer = () => {
     const scheduler = createScheduler({ store: postgresStore(newPool({ max: 3 }), { schema }) });
-    onTestFinished(() => scheduler.stop());
+    onTestFinished(() => scheduler.stop({ drainSeconds: 0 }));
     return scheduler;
   };
   const producer = newProducer();

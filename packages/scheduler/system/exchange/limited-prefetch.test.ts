@@ -47,7 +47,7 @@ function setUp() {
       ...options,
       store: options.store ?? newStore(),
     });
-    onTestFinished(() => scheduler.stop());
+    onTestFinished(() => scheduler.stop({ drainSeconds: 0 }));
     return scheduler;
   };
   const client = open({ store: postgresStore(newPool(), { schema }) });

@@ -49,7 +49,7 @@ export function cluster(limits: FlowLimits, connectionString = serverUrl) {
     const scheduler = createScheduler({ onEvent() {}, ...options });
     onTestFinished(() => {
       finishAll();
-      return scheduler.stop();
+      return scheduler.stop({ drainSeconds: 0 });
     });
     return scheduler;
   };

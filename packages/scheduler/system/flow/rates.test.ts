@@ -37,7 +37,7 @@ describe.skipIf(!serverUrl)("rate limits across stores", () => {
       };
       const store = postgresStore(newPool(), { schema, now });
       const scheduler = createScheduler({ store, work: { task }, leaseSeconds: 600 });
-      onTestFinished(() => scheduler.stop());
+      onTestFinished(() => scheduler.stop({ drainSeconds: 0 }));
       const job = { work: "task", group: "a" } as const;
       await scheduler.enqueue(job);
       await scheduler.runDue();

@@ -205,7 +205,7 @@ export function adapterContract(name: string, make: () => Promise<StoreUnderTest
       const { scheduler } = await started({ a }, { store: intercept(store, { exchange }) });
       await scheduler.enqueue({ work: "a", id: "j" });
       await called.opened;
-      await scheduler.stop();
+      await scheduler.stop({ drainSeconds: 0 });
       expect((await scheduler.job("j"))?.status).toBe("succeeded");
       expect(calls).toEqual(["j"]);
     });

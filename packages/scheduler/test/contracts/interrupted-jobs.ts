@@ -24,7 +24,7 @@ async function queueOf(storeAt: StoreAt, first: object = {}, others: object = {}
     async function w({ id, signal }: HandlerContext) {
       starts.push(id);
       if (!stops) return;
-      stopping = worker.stop();
+      stopping = worker.stop({ drainSeconds: 0 });
       await setTimeout(600_000, undefined, { signal });
     }
     const worker = createScheduler({ store, work: { w }, onEvent() {} });

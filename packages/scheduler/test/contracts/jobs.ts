@@ -121,7 +121,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       const { id } = await first.scheduler.enqueue({ work: "slow" });
       const recordOf = async () => (await under.store.loadJobs([{ namespace: "default", id }]))[0];
       await waitUntil(async () => (await recordOf())?.status === "running");
-      await first.scheduler.stop();
+      await first.scheduler.stop({ drainSeconds: 0 });
       expect(await recordOf()).toMatchObject({ status: "pending" });
       const attempts: number[] = [];
       const second = await started({

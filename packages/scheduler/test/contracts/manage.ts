@@ -41,7 +41,7 @@ async function open(make: Make) {
       onEvent() {},
       graceSeconds: 0.1,
     });
-    onTestFinished(() => other.stop());
+    onTestFinished(() => other.stop({ drainSeconds: 0 }));
     return other;
   };
   const scheduler = connect();

@@ -59,7 +59,7 @@ async function worldOf(storeAt: StoreAt, handler: Handler, { job = {}, fields = 
   let stopping: Promise<void> | undefined;
   /** Stops the worker of the current `run`. */
   const stop = (): void => {
-    stopping = worker.stop();
+    stopping = worker.stop({ drainSeconds: 0 });
   };
   /** Runs what is due at that hour, and returns the Job. */
   const run = async (hours = (clock.now - START) / 3_600_000) => {

@@ -42,7 +42,7 @@ function worldOf(make: MakeStore) {
       onEvent: (event) => void events.push(event),
       authorize: (request) => (request.headers.has("reader") ? "read" : true),
     });
-    onTestFinished(() => scheduler.stop());
+    onTestFinished(() => scheduler.stop({ drainSeconds: 0 }));
     return scheduler;
   };
   const inMedia = { queue: "media", handler };
@@ -255,7 +255,7 @@ function moves(make: MakeStore): void {
     expect(await producer.whyJob("b2")).toMatchObject({ reason: "groupLimit", blockedBy: ["a1"] });
     finish("a1");
     await expectStarted("a1 b2 c1");
-    await newer.stop();
+    await newer.stop({ drainSeconds: 0 });
     await expectStarted("a1 a3 b2 b4 c1");
     expect(world.events.map(({ message }) => message)).toContain(
       "a changed from limits {} and defaults {} to the queue media and defaults {}",

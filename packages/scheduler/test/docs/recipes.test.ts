@@ -55,7 +55,7 @@ describe("the recipes", () => {
     await first.start();
     await first.enqueue({ work: "encode", id: "film", input: {} });
     await waitUntil(() => tasks.size === 1);
-    await first.stop();
+    await first.stop({ drainSeconds: 0 });
     await second.start();
     await waitUntil(() => requests.length === 2);
     const [film = ""] = tasks.keys();

@@ -45,7 +45,9 @@ const completes = (end: string) => async (context: JobContext, own: Connection) 
 
 const deadline = { defaults: { attemptDeadlineSeconds: 1 } };
 const cancel: Pick<Case, "meanwhile"> = { meanwhile: (scheduler) => scheduler.cancel("job") };
-const stop: Pick<Case, "meanwhile"> = { meanwhile: (scheduler) => scheduler.stop() };
+const stop: Pick<Case, "meanwhile"> = {
+  meanwhile: (scheduler) => scheduler.stop({ drainSeconds: 0 }),
+};
 const lose: Pick<Case, "meanwhile"> = {
   meanwhile: (_, own) => own.exec("delete from mesh_jobs"),
 };

@@ -15,7 +15,7 @@ export async function serviceOn(make: MakeStore, options: Options = {}) {
   const connect = (more: Partial<SchedulerOptions<JobHandlers>> = {}) => {
     const defaults = { authorize: () => true, onEvent() {}, graceSeconds: 0, leaseSeconds: 3600 };
     const replica = createScheduler({ store, ...defaults, ...options, ...more });
-    onTestFinished(() => replica.stop());
+    onTestFinished(() => replica.stop({ drainSeconds: 0 }));
     return replica;
   };
   const scheduler = connect();

@@ -11,7 +11,7 @@ export async function startWorker(
   store = memoryStore(Date.now),
 ): Promise<Scheduler> {
   const scheduler = createScheduler({ store, work, onEvent() {} });
-  onTestFinished(() => scheduler.stop());
+  onTestFinished(() => scheduler.stop({ drainSeconds: 0 }));
   await scheduler.start({ concurrency: 100 });
   return scheduler;
 }

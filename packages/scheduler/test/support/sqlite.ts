@@ -36,7 +36,7 @@ export function schedulerOn(store: Store, a: () => unknown = () => undefined) {
     work: { a },
     onEvent: (event) => void (event.type === "store.warning" && warnings.push(event.code)),
   });
-  onTestFinished(() => scheduler.stop());
+  onTestFinished(() => scheduler.stop({ drainSeconds: 0 }));
   const enqueue = (id: string, transaction?: unknown) =>
     scheduler.enqueue({ work: "a", id }, { transaction });
   return { scheduler, warnings, enqueue };

@@ -20,7 +20,7 @@ export async function started(
   const store = internalOf(options.store ?? memoryStore(Date.now));
   const onEvent = (event: SchedulerEvent) => void events.push(event);
   const scheduler = createScheduler({ onEvent, graceSeconds: 0.1, ...options, store, work });
-  onTestFinished(() => scheduler.stop());
+  onTestFinished(() => scheduler.stop({ drainSeconds: 0 }));
   await scheduler.start({ concurrency, prefetch });
   const reaches = (id: string, status: string) =>
     waitUntil(async () => (await scheduler.job(id))?.status === status, `${id} being ${status}`);

@@ -39,16 +39,29 @@ it("a drain claims nothing new, renews its leases, and ends with the last handle
   expect([ran, codes]).toEqual([["b"], []]);
 });
 
+it.each([[[]], [[{}]], [["SIGTERM", 15]], [[0]], [[new Event("abort")]]])(
+  "stop(...%o) lets a handler finish, and returns when it has",
+  async (given) => {
+    const { scheduler, end, codes } = await busy();
+    const since = Date.now();
+    await Promise.all([scheduler.stop(...(given as [])), sleep(24_000).then(end.open)]);
+    expect(Date.now() - since).toBeLessThan(25_000);
+    expect(await scheduler.job("a")).toMatchObject({ status: "succeeded", attempts: 1 });
+    expect(codes).toEqual([]);
+  },
+);
+
 it.each([
-  [{ drainSeconds: 0.1 }],
-  [undefined],
-  ["SIGTERM"],
-  [{ signal: "SIGTERM" }],
-  [new Event("abort")],
-])("stop(%o) aborts and releases the Job, also during a longer drain", async (given) => {
+  [{ drainSeconds: 0 }, 0],
+  [{ drainSeconds: 3 }, 3],
+  [undefined, 25],
+  ["SIGTERM", 25],
+  [{ signal: "SIGTERM" }, 25],
+])("stop(%o) releases the Job after %i s, also during a longer drain", async (given, seconds) => {
+  const since = Date.now();
   const { scheduler, codes } = await busy();
   await Promise.all([scheduler.stop({ drainSeconds: 600 }), scheduler.stop(given as never)]);
-  expect(codes).toEqual(["stopping"]);
+  expect([codes, Math.floor((Date.now() - since) / 1000)]).toEqual([["stopping"], seconds]);
   // Test runners pass `done` to a hook that declares a parameter.
   expect(scheduler.stop).toHaveLength(0);
   expect(await scheduler.job("a")).toMatchObject({ status: "pending", attempts: 0 });
@@ -111,7 +124,7 @@ it("handlers and listeners share one grace period", async () => {
   const { scheduler, reaches } = await started({ w }, { onEvent, graceSeconds: 20 });
   await scheduler.enqueue({ work: "w", id: "a" });
   await reaches("a", "running");
-  await scheduler.stop();
+  await scheduler.stop({ drainSeconds: 0 });
   expect(hasEnded).toBe(false);
 });
 
