@@ -23,9 +23,12 @@ describe("C7a zone data is an input", () => {
     const cron = parseCron(row.expr);
     const window = { after: new Date(row.after), through: new Date("2028-01-01T00:00Z") };
     const resultOf = (zones: typeof engine) =>
-      occurrencesBetween(cron, window, { timeZone: row.tz, dst: "Literal", zones, limit: row.limit }).map((at) =>
-        at.toISOString().replace(".000Z", "Z"),
-      );
+      occurrencesBetween(cron, window, {
+        timeZone: row.tz,
+        dst: "Literal",
+        zones,
+        limit: row.limit,
+      }).map((at) => at.toISOString().replace(".000Z", "Z"));
     expect(resultOf(zones2026f)).toEqual(row.expect_2026f);
     if (["2025b", "2025c"].includes(engineRelease)) {
       expect(resultOf(engine)).toEqual(row.expect_2025b_2025c);
