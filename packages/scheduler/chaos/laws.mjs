@@ -6,7 +6,6 @@ const { flowViolations } = await tsImport("./flow-laws.ts", import.meta.url);
 const { LIMITS } = await tsImport("./flow-load.ts", import.meta.url);
 
 const MINUTE = 60_000;
-const STRICT = /^(skip|queue|supersede|forbid)-/;
 const utc = (at) => new Date(at).toISOString();
 
 /** Every broken law as a sentence. */
@@ -38,7 +37,7 @@ function groupRows(ledger) {
 
 /** Each minute from the creation to the checkpoint is in exactly one row. */
 function ledgerGaps({ name, state }, rows) {
-  const { createdAt, lastScheduleAt = 0, effectiveFrom = 0 } = JSON.parse(state);
+  const { createdAt, lastScheduleAt = 0, effectiveFrom = 0, backlog } = JSON.parse(state);
   const minuteOf = (at) => Math.floor(at / MINUTE) * MINUTE;
   let next = minuteOf(createdAt) + MINUTE;
   for (const row of rows) {
@@ -53,7 +52,9 @@ function ledgerGaps({ name, state }, rows) {
     }
     next = last + MINUTE;
   }
-  const decided = minuteOf(Math.max(lastScheduleAt, effectiveFrom, createdAt));
+  // What was due before an edit stays undecided for as long as the schedule is suspended.
+  const undecidedAfter = backlog?.[0]?.after ?? effectiveFrom;
+  const decided = minuteOf(Math.max(lastScheduleAt, undecidedAfter, createdAt));
   return next === decided + MINUTE
     ? []
     : [`${name}: is decided up to ${utc(decided)}, its ledger ends at ${utc(next - MINUTE)}`];
@@ -98,12 +99,11 @@ export function journalFaults(journal) {
   const open = new Map();
   const created = new Set();
   const succeeded = new Set();
-  const cancelled = new Set();
   for (const { type, run, pid, message, operation } of journal) {
     if (type === "start") {
       if (succeeded.has(run)) faults.push(`${run}: ran again after it had succeeded`);
       if (open.has(run)) faults.push(`${run}: ran twice at a time`);
-      const other = [...open.keys()].find((known) => mayNotOverlap(known, run, cancelled));
+      const other = [...open.keys()].find((known) => mayNotOverlap(known, run));
       if (other !== undefined) faults.push(`${run}: ran beside ${other}`);
       open.set(run, pid);
     }
@@ -111,7 +111,6 @@ export function journalFaults(journal) {
     if (type === "created" && created.has(run)) faults.push(`${run}: was created twice`);
     if (type === "created") created.add(run);
     if (type === "succeeded") succeeded.add(run);
-    if (type === "cancel") cancelled.add(run);
     if (type === "died") for (const [known, by] of open) if (by === pid) open.delete(known);
     if (type === "refused") faults.push(`the operation ${operation} failed: ${message}`);
     if (message !== undefined && type !== "refused") faults.push(`${type}: ${message}`);
@@ -119,12 +118,11 @@ export function journalFaults(journal) {
   return faults;
 }
 
-/** Runs under the policy of a schedule; only `trigger` may run beside them. */
-const scheduleOf = (run) => /^([a-z]+-\d+-\d+)(?:-[br]\w+)?-\d{12}$/.exec(run)?.[1];
+const scheduleOf = (run) => /^([a-z]+-\d+-\d+)-/.exec(run)?.[1];
 
-function mayNotOverlap(known, run, cancelled) {
+/** Under every policy but Allow, the runs of a schedule take turns, also triggered ones. */
+function mayNotOverlap(known, run) {
   const schedule = scheduleOf(run);
   if (schedule === undefined || known === run || scheduleOf(known) !== schedule) return false;
-  // Forbid does not wait for a run that is asked to stop.
-  return STRICT.test(run) && !(run.startsWith("forbid-") && cancelled.has(known));
+  return !run.startsWith("allow-");
 }

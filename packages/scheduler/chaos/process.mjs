@@ -119,9 +119,7 @@ const OPERATIONS = {
     await scheduler.backfill(await anySchedule(), { from: to - 3 * 60_000, to });
   },
   async cancel() {
-    const run = await anyRun();
-    note({ type: "cancel", run });
-    await scheduler.cancel(run);
+    await scheduler.cancel(await anyRun());
   },
   enqueue: () => scheduler.enqueue({ work: "work", id: `own-${random.below(200)}` }),
   remove: async () => random.happens(0.1) && scheduler.remove(await anySchedule()),
