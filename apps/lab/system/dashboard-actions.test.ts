@@ -31,8 +31,8 @@ inChromium("what can be done from the dashboard", () => {
   it("a schedule is run now, and its next run stays as it was", async () => {
     await open("#/schedules/default/nightly-backup");
     const { will, did } = await doAction(page, "Run now");
-    expect(will).toMatch(
-      /^Starts a run of nightly-backup now\. Unless its policy is Allow, it waits for an active run\.$/,
+    expect(will).toBe(
+      "Starts a run of nightly-backup now, or in its turn if its runs may not overlap.",
     );
     const [run] = await runsOf("nightly-backup");
     expect(run?.origin).toMatch(/^trigger:/);
