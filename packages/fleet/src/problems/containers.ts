@@ -89,7 +89,7 @@ export async function findStepRun(
   return record && { host, record };
 }
 
-/** False for what an older agent passed over at an edit. It reports only the words. */
+/** False for a stored record of occurrences that an edit passed over. It has only the words. */
 export const isLost = ({ reason }: MissedRecord): boolean => reason !== explainReason("edited");
 
 /** The cause of a failed run and its last lines, without secrets. */
