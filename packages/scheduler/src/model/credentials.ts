@@ -67,13 +67,16 @@ const SETTINGS = /* @__PURE__ */ [
   `((?<![\\w-])--${SETTING} )(${QUOTED}|[^\\s-]\\S{3,})`,
   `((?<=^|[{,\\n])[ \\t]{0,40}["']?${SETTING}["']?: ?)(${QUOTED})`,
 ].map((source) => new RegExp(source, "gi"));
+/** The short options with which common clients take a password. */
+const CLIENT_PASSWORD =
+  /((?:mysql|mariadb).{0,500}? -p|redis-cli.{0,500}? -a |curl.{0,500}? (?:-u|--user) \S*?:)\S+/g;
 const AUTHORIZATION = /(\bBearer |\bAuthorization\W{1,4}(?:Basic|Token) )([\w.~+/=-]{8,})/gi;
 
 /** Masks the credentials in the text of any error that is stored. */
 export function withoutCredentials(text: string): string {
   return SETTINGS.reduce(
     (masked, setting) => masked.replace(setting, maskSetting),
-    withoutUrlSecrets(text),
+    withoutUrlSecrets(text).replace(CLIENT_PASSWORD, `$1${OMITTED}`),
   ).replace(AUTHORIZATION, (whole, start, value) =>
     /^[A-Z]?[a-z]+\.?$/.test(value) ? whole : start + OMITTED,
   );
