@@ -23,10 +23,14 @@ export function eventListener(onEvent: (event: SchedulerEvent) => unknown): Even
       const isOuterDetached = isDetached;
       isDetached = false;
       try {
-        const result = inNeutralContext(() => onEvent(event));
-        if (typeof result !== "object") return;
+        const result = inNeutralContext(() => {
+          const returned = onEvent(event);
+          // A lazy thenable, such as an ORM query, starts in the context that resolves it.
+          return typeof returned === "object" ? Promise.resolve(returned) : undefined;
+        });
+        if (result === undefined) return;
         const forget = (): boolean => pending.delete(settled);
-        const settled = Promise.resolve(result).then(forget, forget);
+        const settled = result.then(forget, forget);
         if (!isDetached) pending.add(settled);
       } catch {
         // As for a rejection.

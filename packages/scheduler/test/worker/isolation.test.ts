@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, vi } from "vitest";
-import { type JobContext, StoreError } from "../../src/index.ts";
+import { createScheduler, type JobContext, StoreError } from "../../src/index.ts";
 import type { InternalStore } from "../../src/stores/store.ts";
 import { createTestScheduler } from "../../src/testing.ts";
 import { intercept } from "../support/intercept.ts";
@@ -37,6 +37,19 @@ describe("AsyncLocalStorage", () => {
     await request.run("admin", () => scheduler.cancel("a"));
     await request.run("shutdown", () => scheduler.stop());
     expect(seen).toEqual(Array(7).fill(undefined));
+  });
+
+  it("is empty in a lazy thenable that onEvent returns, such as an ORM query", async () => {
+    const seen: unknown[] = [];
+    const onEvent = () => ({
+      // biome-ignore lint/suspicious/noThenProperty: the thenable is the subject
+      then: (done: (value: unknown) => void) => done(seen.push(request.getStore())),
+    });
+    const scheduler = createScheduler({ store: memoryStore(Date.now), onEvent });
+    await scheduler.enqueue({ work: "mail", id: "a" });
+    await request.run("admin", () => scheduler.cancel("a"));
+    await scheduler.stop();
+    expect(seen).toEqual([undefined]);
   });
 
   it("is empty although the package was first imported during a request", async () => {

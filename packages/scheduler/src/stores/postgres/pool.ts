@@ -1,7 +1,8 @@
 import { performance } from "node:perf_hooks";
 import { StoreError, typeError } from "../../model/errors.ts";
+import { inNeutralContext } from "../../model/neutral-context.ts";
 import { configurationError, connectionError } from "./connection-errors.ts";
-import { noResponse, poolExhausted, silentAttempts } from "./errors.ts";
+import { noResponse, poolExhausted, severityOf, silentAttempts } from "./errors.ts";
 import { nextTick, UNLIMITED_MS, withTimeout } from "./waiting.ts";
 
 /** What is needed of a client of the package `pg`. */
@@ -213,7 +214,8 @@ function checkOut(pool: PostgresPool): Promise<PostgresClient> {
         queued.delete(reject);
         if (client === undefined) {
           const isLate = performance.now() - startedAt >= waitMs * 0.9;
-          reject(isLate ? timedOut(error) : connectionError(error));
+          // A pooler can pass on its server's refusal late, after a pause between its logins.
+          reject(isLate && !severityOf(error) ? timedOut(error) : connectionError(error));
         } else if (isAbandoned) release(pool, client);
         else {
           client.on("error", ignore);
@@ -242,7 +244,8 @@ function requestClient(pool: PostgresPool, callback: Parameters<PostgresPool["co
     isAnswered = true;
     callback(error, client);
   };
-  const returned: unknown = pool.connect(answer);
+  // A new socket keeps its async context, and passes it to the callbacks of all its later users.
+  const returned: unknown = inNeutralContext(() => pool.connect(answer));
   if (returned instanceof Promise)
     returned.then((client) => client && answer(null, client), answer);
 }
@@ -260,7 +263,8 @@ export function release(pool: PostgresPool, client: PostgresClient, isBroken = f
   if (isBroken) leavePipelineMode(client);
   if (isBroken) checkoutsOn(pool).discardedAt = performance.now();
   try {
-    client.release(isBroken);
+    // The pool may open a connection here, for a queued request.
+    inNeutralContext(() => client.release(isBroken));
   } finally {
     options.allowExitOnIdle = configured;
   }
