@@ -10,6 +10,8 @@ import { type Fault, type Refusal, startHostedProxy, type WireError } from "./ho
 import { postgresFixture, serverUrl } from "./postgres-fixture.ts";
 
 const HANG_UP: WireError = ["FATAL", "XX000", "the pooler has lost its database"];
+/** How newer versions of PgBouncer repeat the reason for which they could not log in. */
+const CACHED = "server login has been failing, cached error: ";
 
 const select = (pool: pg.Pool) => pooledCalls(pool, "mesh").run("select 1", []);
 
@@ -35,6 +37,10 @@ describe("a connection attempt that fails", () => {
     ["authentication", ["FATAL", "08P01", "SASL authentication failed"]],
     ["authentication", ["ERROR", "XX000", "password authentication failed for user 'app'"]],
     ["authentication", ["FATAL", "XX000", "Tenant or user not found"]],
+    ["authentication", ["FATAL", "08P01", "PAM authentication failed"]],
+    ["authentication", ["FATAL", "08P01", "certificate authentication failed"]],
+    ["authentication", ["FATAL", "08P01", "server login failed: wrong password type"]],
+    ["authentication", ["FATAL", "08P01", 'no pg_hba.conf entry for host "10.0.0.1"']],
     ["missingTables", ["FATAL", "3D000", 'database "shop" does not exist']],
     ["missingTables", ["FATAL", "08P01", "no such database: shop"]],
     ["permissionDenied", ["FATAL", "42501", 'permission denied for database "shop"']],
@@ -109,6 +115,18 @@ describe.each(["run", "runBare", "transact"] as const)("a statement of %s", (met
     const cause = { code: fault.error?.[1] ?? "ECONNRESET" };
     const error = { code: "unreachable", cause };
     expect(await failWith(fault)).toMatchObject({ error, sent: 1, clients: 0 });
+  });
+
+  it.each<[string, WireError]>([
+    ["authentication", ["FATAL", "28P01", "Passwort-Authentifizierung fehlgeschlagen"]],
+    ["authentication", ["FATAL", "08P01", `${CACHED}password authentication failed for user "a"`]],
+    ["missingTables", ["FATAL", "08P01", `${CACHED}database "shop" does not exist`]],
+    ["permissionDenied", ["FATAL", "08P01", `${CACHED}permission denied for database "shop"`]],
+    ["unreachable", ["FATAL", "08P01", `${CACHED}connect failed`]],
+    ["unreachable", ["FATAL", "08P01", `${CACHED}the database system is starting up`]],
+    ["unreachable", ["ERROR", "22P02", 'invalid input syntax for type uuid: "no such user"']],
+  ])("has the code %s if a pooler logs in only now: %j", async (code, error) => {
+    expect(await failWith({ error })).toMatchObject({ error: { code }, sent: 1, clients: 0 });
   });
 
   it.each(["ERROR", "ОШИБКА"])("keeps its %s on a live connection", async (severity) => {

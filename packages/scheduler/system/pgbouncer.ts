@@ -11,12 +11,22 @@ export interface PgBouncer {
   stop(): Promise<void>;
 }
 
-/** Starts PgBouncer in transaction mode on loopback, in front of the server of `databaseUrl`. */
-export async function startPgBouncer(databaseUrl: string, poolSize = 20): Promise<PgBouncer> {
+/**
+ * Starts PgBouncer in transaction mode on loopback, in front of the server of `databaseUrl`.
+ * `settings` are lines of its configuration, which override the defaults.
+ */
+export async function startPgBouncer(
+  databaseUrl: string,
+  poolSize = 20,
+  settings: readonly string[] = [],
+): Promise<PgBouncer> {
   const url = new URL(databaseUrl);
   url.host = `127.0.0.1:${await freePort()}`;
   const folder = await mkdtemp(join(tmpdir(), "mesh-pgbouncer-"));
-  const file = await configure(folder, new URL(databaseUrl), url.port, poolSize);
+  const file = await configure(folder, new URL(databaseUrl), url.port, [
+    `default_pool_size = ${poolSize}`,
+    ...settings,
+  ]);
   // PgBouncer refuses to run as root.
   const user = process.getuid?.() === 0 ? ["-u", "nobody"] : [];
   const child = spawn("pgbouncer", [...user, file], {
@@ -47,7 +57,7 @@ async function configure(
   folder: string,
   server: URL,
   port: string,
-  poolSize: number,
+  settings: readonly string[],
 ): Promise<string> {
   const [file, users] = [join(folder, "pgbouncer.ini"), join(folder, "users.txt")];
   const lines = [
@@ -58,11 +68,11 @@ async function configure(
     `listen_port = ${port}`,
     "unix_socket_dir =",
     "pool_mode = transaction",
-    `default_pool_size = ${poolSize}`,
     "auth_type = trust",
     `auth_file = ${users}`,
     "log_connections = 0",
     "log_disconnections = 0",
+    ...settings,
   ];
   await chmod(folder, 0o755);
   await writeFile(users, decodeURIComponent(`"${server.username}" "${server.password}"\n`));

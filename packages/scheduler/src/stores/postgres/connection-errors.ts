@@ -3,7 +3,7 @@
 // that no retry can fix, such as a wrong password.
 
 import { isStoreError, StoreError, type StoreErrorCode } from "../../model/errors.ts";
-import { CHECK_LOGIN, messageOf, outage, sqlStateOf, translate } from "./errors.ts";
+import { CHECK_LOGIN, lostConnection, messageOf, outage, sqlStateOf, translate } from "./errors.ts";
 
 type PermanentCause = readonly [pattern: RegExp, code: StoreErrorCode, help: string];
 
@@ -22,17 +22,17 @@ const PERMANENT_CAUSES: readonly PermanentCause[] = [
     `the server requires TLS: ${ADD_TLS}`,
   ],
   [
-    /^28.*pg_hba\.conf.*SSL (on|encryption)/,
+    /pg_hba\.conf.*SSL (on|encryption)/,
     "authentication",
     "check the user and database, and allow them from this address in the server's pg_hba.conf",
   ],
   [
-    /^28.*pg_hba\.conf/,
+    /pg_hba\.conf/,
     "authentication",
     `if the server requires TLS, ${ADD_TLS}; otherwise allow this client in its pg_hba.conf`,
   ],
   [
-    /^28.*(client certificate|certificate authentication)|ALERT_(UNKNOWN_CA|\w*CERTIFICATE)/,
+    /^28.*client certificate|certificate authentication failed|ALERT_(UNKNOWN_CA|\w*CERTIFICATE)/,
     "authentication",
     "the server requires a TLS client certificate that it trusts: set sslcert and sslkey",
   ],
@@ -62,13 +62,15 @@ const PERMANENT_CAUSES: readonly PermanentCause[] = [
     "failed",
     "check the pool's TLS options, and that the server supports their versions and ciphers",
   ],
+  [/SASL: |password must be a string/i, "failed", CHECK_LOGIN],
+  [/authentication failed|(wrong|empty) password|login rejected/i, "authentication", CHECK_LOGIN],
   [
-    /(password|SASL|trust) authentication failed|wrong password|no such user|tenant\b.*not found/i,
+    /no such user|tenant\b.*not found|role ".*" (does not exist|is not permitted to log in)/i,
     "authentication",
     CHECK_LOGIN,
   ],
-  [/SASL: |password must be a string/i, "failed", CHECK_LOGIN],
   [/no such database|database ".*" does not exist/, "missingTables", "check the database's name"],
+  [/permission denied for database/, "permissionDenied", "grant connect on it to the role"],
   [/^ERR_INVALID_|unsupported startup parameter/, "failed", CHECK_CONFIGURATION],
   [/pool after calling end/, "failed", "await the scheduler's stop() before you end the pool"],
 ];
@@ -85,6 +87,18 @@ export function connectionError(error: unknown): StoreError {
   if (!REFUSED.test(sqlStateOf(error))) return outage(error);
   const known = translate(error);
   return isStoreError(known) ? known : configurationError(error);
+}
+
+/** The SQLSTATEs with which a pooler reports that its own login to the server has failed. */
+const POOLER_LOGIN = /^((08|28)\w{3}|3D000|XX000)$/;
+
+/**
+ * The error for a connection that ended during a statement. A refused login can show only now,
+ * because a pooler may connect to the server at the first statement.
+ */
+export function disconnectionError(error: unknown): StoreError {
+  const refusal = POOLER_LOGIN.test(sqlStateOf(error)) ? connectionError(error) : undefined;
+  return refusal && refusal.code !== "unreachable" ? refusal : lostConnection(error);
 }
 
 /**

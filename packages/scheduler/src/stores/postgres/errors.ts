@@ -133,10 +133,7 @@ export function outage(error: unknown): StoreError {
 const ENDED_BY_SERVER = /^(25P03|40001|57P01)$/;
 
 /** The error for a connection that ended during a statement, which may or may not have run. */
-export function lostConnection(error: unknown): unknown {
-  // A wrong login or database can show only now, because a pooler may connect to the server at the
-  // first statement.
-  if (/^(28...|3D000)$/.test(sqlStateOf(error))) return translate(error);
+export function lostConnection(error: unknown): StoreError {
   const lost = outage(error);
   if (!ENDED_BY_SERVER.test(sqlStateOf(error))) unknownOutcomes.add(lost);
   return lost;

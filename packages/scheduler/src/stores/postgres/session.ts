@@ -3,7 +3,8 @@ import type { Row, Run, Statement } from "../database.ts";
 import { isEncodingError, unstorableArgument } from "../encoding-errors.ts";
 import { INDEX_ORDER } from "../sql/builder.ts";
 import { PINNED_PLAN } from "../sql/postgres-dialect.ts";
-import { lostConnection, noResponse, READ_ONLY, severityOf, sqlStateOf } from "./errors.ts";
+import { disconnectionError } from "./connection-errors.ts";
+import { noResponse, READ_ONLY, severityOf, sqlStateOf } from "./errors.ts";
 import { OWN_TRANSACTION } from "./migrations/table-lock.ts";
 import type { PostgresClient, Timeouts } from "./pool.ts";
 import { type Result, sendCommands, sendStatement } from "./query.ts";
@@ -89,7 +90,7 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     if (!(await isLostAfter(error)))
       throw isEncodingError(error) ? unstorableArgument(error) : error;
     isBroken = true;
-    throw lostConnection(error);
+    throw disconnectionError(error);
   };
   /**
    * Runs one round trip with its own response timeout. A timeout for the whole transaction would
@@ -154,7 +155,7 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     await runUntimed(client, text).catch((error: unknown) => {
       // Classify the error without a ping, because `runUntimed` may have closed the client itself.
       const isLost = !isStoreError(error) && (isFatal(error) || severityOf(error) === undefined);
-      throw isLost ? lostConnection(error) : error;
+      throw isLost ? disconnectionError(error) : error;
     });
     isBroken = false;
   };
