@@ -7,6 +7,7 @@ import { type JobKey, type JobRecord, type JobWrite, keyText } from "../model/re
 import { advanceJob, expiryOf, isOver, keptJobsOf, removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { heldUntil } from "../stores/waits.ts";
+import { shareKeepDays } from "./keep-days.ts";
 import { heldKeys, latestRunKeys, type RetentionProgress, sweepRetention } from "./retention.ts";
 import { type PendingEvent, sendEvents } from "./transitions.ts";
 
@@ -155,6 +156,7 @@ async function nextDeadlineAt(
 
 async function passRetention(runtime: Runtime, lagMs: number): Promise<RetentionProgress> {
   const { store, retention, keep } = runtime;
+  await shareKeepDays(runtime);
   const kept = { ...keptJobsOf(retention), keepsLatestRuns: keep.keepsLatestRuns };
   const page = await store.deleteExpired({ ...kept, limit: DELETE_PAGE, lagMs });
   if (page.isBusy) return "busy";

@@ -45,13 +45,15 @@ export async function sweepRetention(runtime: Runtime): Promise<RetentionProgres
   if (Math.abs(now - (sweptAt.get(runtime) ?? -Infinity)) < intervalMs) return "done";
 
   const { sweeps } = store;
-  const settings = digestOf([periods, retention.scope?.()]);
+  const settings = digestOf([periods, runtime.ownDays, retention.scope?.()]);
   const stored = await sweeps.positions(settings);
   const positionOf = (subject: string, maxAgeMs: number): SweepPosition | undefined =>
     stored.find((one) => one.subject === subject && Math.abs(now - one.startedAt) < maxAgeMs);
   const save = (position: SweepPosition): Promise<void> =>
     sweeps.save(settings, position, now - RESTART_MS);
   for (const status of ["succeeded", "failed", "cancelled"] as const) {
+    // A default is no request to delete what was stored with a longer retention.
+    if (runtime.ownDays[status] === undefined) continue;
     const { startedAt = now, throughAt = Number.MIN_SAFE_INTEGER } =
       positionOf(status, RESTART_MS) ?? {};
     const keepMs = keepSecondsOf(retention, status) * 1000;

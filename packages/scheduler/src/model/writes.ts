@@ -22,6 +22,11 @@ import {
 import { dueAtOf, isClaimed, isFinished, isQueued, isRemote, remoteMark } from "./phase.ts";
 import type { JobRecord, JobWrite, KeptJobs } from "./records.ts";
 
+/** Periods of retention in days, for each status of a finished Job and for a schedule's history. */
+export type KeepDays = Partial<
+  Record<"succeeded" | "failed" | "cancelled" | "ledger" | "evidence", number | undefined>
+>;
+
 /** How long ended Jobs are kept. */
 export interface Retention {
   readonly jobSeconds: number;

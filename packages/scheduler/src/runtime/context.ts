@@ -12,7 +12,7 @@ import type { EnqueueOptions, WorkByName } from "../model/handler-context.ts";
 import type { RunFacts, WorkSpec } from "../model/job-state.ts";
 import type { JobRecord, KeptRecords } from "../model/records.ts";
 import type { Scrub } from "../model/values.ts";
-import type { Retention } from "../model/writes.ts";
+import type { KeepDays, Retention } from "../model/writes.ts";
 import type { ServedQueue } from "../stores/exchange.ts";
 import type { HandlerRecord } from "../stores/flow.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
@@ -32,6 +32,8 @@ export interface Runtime {
   readonly maxInputBytes?: number | undefined;
   readonly retention: Retention;
   readonly keep: KeptRecords;
+  /** The periods of `retention` and `keep` that this process sets. It adopts the others. */
+  readonly ownDays: KeepDays;
   readonly emit: (event: SchedulerEvent) => void;
   readonly listener?: EventListener | undefined;
   /** Called with everything that happens here. */

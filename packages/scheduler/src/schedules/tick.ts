@@ -1,6 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { takeTurns } from "../jobs/blocked-runs.ts";
 import { applyLimitsOfDecided } from "../jobs/history-limits.ts";
+import { shareKeepDays } from "../jobs/keep-days.ts";
 import { decisionEvents, type SchedulerEvent } from "../model/events.ts";
 import { isBlocked } from "../model/phase.ts";
 import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/records.ts";
@@ -29,7 +30,7 @@ export function scheduleDecider(runtime: Runtime): () => Promise<Instant | undef
   let limit = PAGE;
   let takenMs = 0;
   return async () => {
-    await Promise.all([store.wakeAhead(), runtime.definitions?.refresh()]);
+    await Promise.all([store.wakeAhead(), runtime.definitions?.refresh(), shareKeepDays(runtime)]);
     let events: SchedulerEvent[] = [];
     let changes: ScheduleChange[] = [];
     const { count, nextAt } = await store.decideSchedules({ limit, keep }, (due) => {

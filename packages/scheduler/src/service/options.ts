@@ -44,7 +44,8 @@ export interface SchedulerOptions<W extends WorkByName = Handlers> {
   /**
    * Retention in days of finished Jobs (7), occurrence outcomes (90) and evidence (30). A Job's own
    * TTL wins over its handler's `defaults`, which win over this. Within each, a setting for one
-   * outcome wins over the general one, and only the general one applies to a cancelled Job.
+   * outcome wins over the general one, and only the general one applies to a cancelled Job. A
+   * period that is not set is raised to the longest that another process of the store has set.
    */
   readonly keepDays?:
     | {

@@ -1,4 +1,5 @@
 import { lazySystemZones } from "@mesh/zones";
+import { periodsOf } from "../jobs/keep-days.ts";
 import { convertInLookups } from "../jobs/requests.ts";
 import type { SchedulerEvent } from "../model/events.ts";
 import { ownerOfHook } from "../model/failure-hook.ts";
@@ -14,8 +15,6 @@ import { type InternalStore, internalOf } from "../stores/store.ts";
 import { createRecorder } from "../worker/recorder.ts";
 import type { SchedulerOptions } from "./options.ts";
 
-const DAY = 86_400;
-
 /** What all parts share, with the defaults of the options. */
 export function runtimeOf(
   options: Pick<
@@ -26,23 +25,18 @@ export function runtimeOf(
 ): Runtime {
   const store = internalOf(options.store);
   const { onEvent, keepDays = {}, zones = lazySystemZones, work = {} } = options;
-  const { jobs = 7, succeeded = jobs, failed = jobs, evidence = 30 } = keepDays;
-  // Evidence is found through its ledger row.
-  const { ledger = Math.max(90, evidence) } = keepDays;
+  const { jobs: cancelled, succeeded = cancelled, failed = cancelled, ledger, evidence } = keepDays;
+  const ownDays = { cancelled, succeeded, failed, ledger, evidence };
+  const periods = periodsOf(ownDays);
   const handlers = definitions?.handlers ?? new Set(Object.keys(work));
-  const setsRetention = (keepDays.jobs ?? keepDays.succeeded ?? keepDays.failed) !== undefined;
   const watchers = new Set<(event: SchedulerEvent) => void>();
   const listener = onEvent && eventListener(onEvent);
   const retention: Retention = {
-    jobSeconds: Math.round(jobs * DAY),
-    succeededSeconds: Math.round(succeeded * DAY),
-    failedSeconds: Math.round(failed * DAY),
+    ...periods.retention,
     // One service must not delete what another one on the same store is set to keep.
     mayShorten: (name) =>
-      handlers.has(name) ||
-      handlers.has(ownerOfHook(name)) ||
-      (handlers.size === 0 && setsRetention),
-    scope: () => JSON.stringify([setsRetention, ...[...handlers.keys()].sort()]),
+      handlers.size === 0 || handlers.has(name) || handlers.has(ownerOfHook(name)),
+    scope: () => JSON.stringify([...handlers.keys()].sort()),
   };
   return {
     store,
@@ -50,10 +44,8 @@ export function runtimeOf(
     definitions,
     maxInputBytes: options.maxInputBytes,
     retention,
-    keep: {
-      ledgerMs: Math.round(ledger * DAY) * 1000,
-      evidenceMs: Math.round(evidence * DAY) * 1000,
-    },
+    keep: periods.keep,
+    ownDays,
     watchers,
     listener,
     emit(event) {

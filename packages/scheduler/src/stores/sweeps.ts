@@ -35,8 +35,8 @@ export interface SweepPage {
 }
 
 export interface SweepPosition {
-  /** What is being swept: the Jobs of one status, or the history of schedules. */
-  readonly subject: SweepQuery["status"] | "history";
+  /** What is being swept: the Jobs of one status, or `history`. See also jobs/keep-days.ts. */
+  readonly subject: string;
   readonly startedAt: Instant;
   /** Everything that was created up to this time has been examined. */
   readonly throughAt: Instant;

@@ -275,8 +275,9 @@ export function deleteExpiredContract(name: string, make: MakeStore): void {
       );
       clock.now = START + (day + 1) * DAY;
       const retention = { jobSeconds: keepDays * 86_400, mayShorten: () => false };
+      const ownDays = { succeeded: keepDays, failed: keepDays, cancelled: keepDays };
       await fill(store, planned);
-      await drain({ ...runtime, retention, store: withoutDelete });
+      await drain({ ...runtime, retention, ownDays, store: withoutDelete });
       const expected = await contentsOf(store);
 
       await fill(store, planned);
