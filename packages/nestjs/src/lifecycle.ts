@@ -51,7 +51,10 @@ export function createLifecycle(
         if (enqueueOnly || !isProvided) return;
         checkMethods(providers);
         if (owner !== undefined) {
-          const { warnings } = await scheduler.sync(schedules, { owner, namespace });
+          const { warnings } = await scheduler.sync(schedules, {
+            owner,
+            ...(namespace !== undefined && { namespace }),
+          });
           for (const { pointer = "", message } of warnings) {
             const index = Number(pointer.split("/")[1]);
             Logger.warn(`${schedules[index]?.name}: ${message}`, "MeshModule");

@@ -66,7 +66,7 @@ const OPTIONS = {
   },
   whyJob: { namespace },
   job: { namespace, work },
-  retry: { namespace },
+  retry: { namespace, discardMessage: keyName },
   promote: { namespace },
   reschedule: { namespace, startAt: anyValue, delaySeconds: duration, priority },
   delete: { namespace, transaction: anyValue },
@@ -75,6 +75,16 @@ const OPTIONS = {
 } satisfies Record<string, Record<string, Check>>;
 
 export type Call = keyof typeof OPTIONS;
+
+/**
+ * The calls that change more if an option is missing, with the options that do not select. Any
+ * other is refused if it is `undefined`, which may be a variable that is unset by mistake.
+ */
+const MAY_BE_UNDEFINED: Partial<Record<Call, readonly string[]>> = {
+  pauseWork: ["until", "reason"],
+  resumeWork: [],
+  sync: ["owner"],
+};
 
 /** Fields that identify what the scheduler hands out: a Job, schedule, run, event or context. */
 const RESULT_FIELDS = [
@@ -97,6 +107,13 @@ export function checkCallOptions(call: Call, options: unknown): void {
     throw typeError("invalidArgument", `${call} does not support a transaction: ${fix}`);
   }
   check(options, mapOf({}, OPTIONS[call]), `${call} received invalid options`);
+  const mayBeUndefined = MAY_BE_UNDEFINED[call];
+  if (mayBeUndefined === undefined) return;
+  for (const [name, value] of Object.entries(options as object)) {
+    if (value !== undefined || mayBeUndefined.includes(name)) continue;
+    const fix = "pass a value, or omit the field";
+    throw typeError("invalidArgument", `${call}'s ${name} is undefined: ${fix}`);
+  }
 }
 
 /**

@@ -112,10 +112,6 @@ export function flowCalls<W extends WorkByName>(ready: () => Promise<Runtime>): 
 function scopeOf(call: "pauseWork" | "resumeWork", work: string, options: WorkScope): Scope {
   check(work, workName, `${call} takes the name of a handler`);
   checkCallOptions(call, options);
-  if ("group" in options && options.group === undefined) {
-    const fix = "pass a value, or omit the field for the whole queue";
-    throw typeError("invalidArgument", `${call}'s group is undefined: ${fix}`);
-  }
   if (options.namespace !== undefined && options.group === undefined) {
     const rule = "a handler is paused in all namespaces";
     throw typeError("invalidArgument", `${rule}: remove namespace, or add a group`);

@@ -157,11 +157,13 @@ export function checkFilter(call: FilterCall, filter: unknown, extra?: unknown):
     throw typeError("invalidArgument", `${call} ${problem}`);
   }
   check(filter, mapOf({}, FILTER_FIELDS[call]), `${call} received an invalid filter`);
-  if (call !== "jobs" && call !== "counts") refuseUndefinedFields(call, filter as JobsFilter);
+  if (call !== "jobs" && call !== "counts") refuseUnsetFields(call, filter as JobsFilter);
 }
 
-/** A variable that is undefined by mistake must not widen a change. */
-function refuseUndefinedFields(call: FilterCall, filter: JobsFilter): void {
+/** A variable that is undefined or blank by mistake must not widen a change. */
+function refuseUnsetFields(call: FilterCall, filter: JobsFilter): void {
+  if (filter.search?.trim() === "")
+    throw typeError("invalidArgument", `${call}'s search is blank: pass a text, or omit the field`);
   const fields = Object.keys(filter).filter((field) => field !== "dryRun");
   const unset = fields.filter((field) => Reflect.get(filter, field) === undefined);
   if (unset.length === 0) return;

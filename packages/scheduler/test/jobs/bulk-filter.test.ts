@@ -76,3 +76,46 @@ it("an undefined group neither pauses nor resumes the whole queue", async () => 
   await expect(scheduler.resumeWork("mail", tenant)).rejects.toThrow("group is undefined");
   expect(await isPaused()).toBe(true);
 });
+
+describe("a call that selects many things changes none of them", () => {
+  const BULK = ["cancelMany", "retryMany", "promoteMany", "deleteMany"];
+  const FILTER = ["namespace", "work", "queue", "status", "group", "unique", "parent", "search"];
+  const SCOPE = ["group", "namespace"];
+  const calls: (readonly [string, readonly unknown[], object, readonly string[]])[] = [
+    ...BULK.map((call) => [call, [], { work: "mail" }, [...FILTER, "since", "until"]] as const),
+    ["pauseWork", ["mail"], {}, SCOPE],
+    ["resumeWork", ["mail"], {}, SCOPE],
+    ["sync", [[]], { owner: "shop" }, ["owner", "namespace"]],
+  ];
+
+  it.each(calls)(
+    "if a field of %s is unset, empty or misspelled",
+    async (call, first, base, fields) => {
+      const scheduler = await setUp();
+      const digest = {
+        name: "digest",
+        schedule: "0 9 * * *",
+        jobTemplate: { work: "mail" },
+      } as const;
+      await scheduler.sync([digest], { owner: "shop" });
+      if (call === "resumeWork") await scheduler.pauseWork("mail");
+      const state = async () => [
+        await scheduler.jobs({}),
+        await scheduler.schedules(),
+        (await scheduler.queues()).map(({ pause }) => pause),
+      ];
+      const before = await state();
+      const wrong = fields.flatMap((field) => [
+        ...[undefined, null, "", [], {}].map((value) => ({ [field]: value })),
+        ...[undefined, "red"].map((value) => ({ [field.slice(1)]: value })),
+      ]);
+      for (const one of [...wrong, { search: " " }]) {
+        const calling = Reflect.get(scheduler, call)(...first, { ...base, ...one });
+        await expect(calling, JSON.stringify(Object.entries(one))).rejects.toMatchObject({
+          code: "invalidArgument",
+        });
+      }
+      expect(await state()).toEqual(before);
+    },
+  );
+});
