@@ -15,6 +15,7 @@ export type {
   PromoteCalls,
   RescheduleCalls,
   RescheduleOptions,
+  RetryOptions,
 } from "./api/jobs.ts";
 export type { QueueCalls } from "./api/queues.ts";
 export type { RegisterCalls, Registered } from "./api/register.ts";

@@ -6,6 +6,7 @@ import { checkNoOwner, possibleOwner, recordOfJob, recordsOfJobs } from "../jobs
 import { checkStoredInput } from "../jobs/input-checks.ts";
 import {
   behindRequests,
+  checkSameWork,
   type Enqueued,
   insertJobs,
   type SharedInserts,
@@ -22,7 +23,7 @@ import {
 import { type Canceller, createCanceller } from "../manage/canceller.ts";
 import { writeWithin } from "../manage/in-transaction.ts";
 import { reschedule } from "../manage/reschedule.ts";
-import { retryJobs } from "../manage/retry.ts";
+import { discardMessage, retryJobs } from "../manage/retry.ts";
 import { checkDeletable, deletion, rewriteJobs } from "../manage/rewrite.ts";
 import type { ProgressOf } from "../model/contract.ts";
 import type {
@@ -36,7 +37,6 @@ import type {
   When,
 } from "../model/enqueued-job.ts";
 import { rangeError, unknownJob } from "../model/errors.ts";
-import { jobEvent } from "../model/events.ts";
 import type { Handler } from "../model/handler.ts";
 import type { WorkByName } from "../model/handler-context.ts";
 import { readJob } from "../model/job-state.ts";
@@ -137,9 +137,9 @@ export function jobCalls<W extends WorkByName>(
       if (possibleOwner(record.id)) await checkNoOwner(store, record, transaction);
       if (transaction !== undefined) {
         const [result] = await insertJobs(runtime, [record], { transaction });
-        return viewOf(runtime, record, (await result) as Enqueued);
+        return viewOf(record, (await result) as Enqueued);
       }
-      return viewOf(runtime, record, await shared.insert(runtime, record));
+      return viewOf(record, await shared.insert(runtime, record));
     },
     async enqueueMany(named, options) {
       const jobs = named as readonly EnqueuedJob[];
@@ -159,8 +159,10 @@ export function jobCalls<W extends WorkByName>(
         if (checking) await checking;
         if (possibleOwner(record.id)) await checkNoOwner(runtime.store, record, transaction);
       }
-      const results = await Promise.all(await insertJobs(runtime, records, { transaction }));
-      return results.map((result, i) => viewOf(runtime, records[i] as JobRecord, result));
+      const results = await Promise.all(
+        await insertJobs(runtime, records, { transaction, isAtomic: true }),
+      );
+      return results.map((result, i) => viewOf(records[i] as JobRecord, result));
     },
     async job(id: string, options?: InNamespace) {
       const key = jobKey("job", id, options);
@@ -192,6 +194,12 @@ export function jobCalls<W extends WorkByName>(
   };
 }
 
+/** The options of `retry`. */
+export interface RetryOptions extends InNamespace {
+  /** First discards the oldest unread message with this name, such as one that a schema refuses. */
+  readonly discardMessage?: string | undefined;
+}
+
 /** The scheduler's methods for finding, counting, retrying and cancelling Jobs. */
 export interface ManageCalls {
   /** Returns a page of the matching Jobs, by default the newest first. */
@@ -207,7 +215,7 @@ export interface ManageCalls {
    * use, a later Job of its debounce key is retained, its attempt is still stopping or its schedule
    * was removed.
    */
-  retry(jobId: string, options?: InNamespace): Promise<boolean>;
+  retry(jobId: string, options?: RetryOptions): Promise<boolean>;
   /** Retries each matching failed Job once, in batches, and skips those that `retry` refuses. */
   retryMany(filter: FilterOf<BulkFilter>): Promise<{ readonly count: number }>;
   /** Cancels the matching pending and running Jobs, in batches. */
@@ -250,9 +258,9 @@ export interface RescheduleOptions extends InNamespace {
 export interface RescheduleCalls {
   /**
    * Changes a Job's start or priority, and keeps its id and keys. Returns false if it is running,
-   * finished or past its deadline. A time for a Job that waits for children or a message is
-   * rejected with the code `conflict`. The deadline moves only if the Job has not run yet, and the
-   * delay of a step is never shortened.
+   * finished or past its deadline. The deadline moves only if the Job has not run yet, and the
+   * delay of a step is never shortened. A time beyond a deadline that cannot move, or for a Job
+   * that waits for children or a message, is rejected with the code `conflict`.
    */
   reschedule(jobId: string, options: RescheduleOptions): Promise<boolean>;
 }
@@ -279,6 +287,8 @@ export function manageCalls(
     },
     async retry(id, options) {
       const [runtime, records] = await load(jobKey("retry", id, options));
+      const name = options?.discardMessage;
+      if (name !== undefined) await discardMessage(runtime, records[0] as JobRecord, name);
       const { count, refusals } = await retryJobs(runtime, records);
       if (refusals.length > 0)
         throw rangeError("conflict", `${id} cannot be retried: ${refusals[0]}`);
@@ -349,17 +359,8 @@ function keepingId(
   return record;
 }
 
-/** Warns if the request got a Job of another handler, because its own work is then not done. */
-function viewOf(
-  { emit, store }: Runtime,
-  request: JobRecord,
-  { record, isNew }: Enqueued,
-): JobView {
+function viewOf(request: JobRecord, { record, isNew }: Enqueued): JobView {
+  checkSameWork(request, record);
   const { id, namespace, work, status } = record;
-  if (work !== request.work) {
-    const what = `no Job for ${request.work} was enqueued, because ${id} is a Job of ${work}`;
-    const message = `${what}: all handlers share one set of ids, so add a prefix or use unique`;
-    emit(jobEvent("job.problem", record, { at: store.now(), message }));
-  }
   return { id, namespace, work, status: status as JobView["status"], isNew };
 }

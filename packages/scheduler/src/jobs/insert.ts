@@ -2,7 +2,7 @@ import { type Debounce, debouncedDueAt } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { postponedDeadline } from "@mesh/jobs/internal";
-import { StoreError } from "../model/errors.ts";
+import { rangeError, StoreError } from "../model/errors.ts";
 import { factsOf, flowOf, readJob, storedState } from "../model/job-state.ts";
 import { dueAtOf, isActive, isBlocked } from "../model/phase.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
@@ -42,6 +42,8 @@ interface InsertContext {
    * and otherwise `shared`.
    */
   readonly batch?: "shared" | "mixed" | undefined;
+  /** Stores none of the list if one of its ids belongs to a Job of another handler. */
+  readonly isAtomic?: boolean | undefined;
 }
 
 /** Pairs of a requested Job and the existing Job that already has its id or key. */
@@ -77,16 +79,18 @@ export function sharedInserts(): SharedInserts {
 export async function insertJobs(
   runtime: Runtime,
   requests: readonly JobRecord[],
-  { transaction, batch }: InsertContext,
+  context: InsertContext,
 ): Promise<readonly (Enqueued | Promise<Enqueued>)[]> {
   const { store } = runtime;
+  const { transaction, batch } = context;
   const options = { isOneCall: batch !== "mixed" };
   if (requests.length === 0) return [];
+  if (context.isAtomic) checkWorks(match(requests, requests.filter(hasOwnId).reverse(), keyText));
   if (requests.some((job) => job.flow?.uniqueKey !== undefined || isBlocked(job))) {
     const locks = batch === undefined ? locksOf(requests) : [];
     const insert = async (tx: FlowTransaction): Promise<readonly Enqueued[]> => {
       if (locks.length > 0 && !isSynchronous(store, transaction)) await tx.lockKeys(locks);
-      return insertWithKeys(runtime, tx, requests, { transaction, batch });
+      return insertWithKeys(runtime, tx, requests, context);
     };
     const kept = requests.some(hasOwnId) ? keptJobsOf(runtime.retention) : undefined;
     return store.flow.transact(insert, transaction, { ...options, kept });
@@ -95,13 +99,25 @@ export async function insertJobs(
     await store.insertJobs(requests, transaction, { ...options, hasNewIds: true });
     return requests.map((record) => ({ record, isNew: true }));
   }
-  return insertWithIds(runtime, requests, { transaction, batch });
+  return insertWithIds(runtime, requests, context);
+}
+
+/** Throws if the Job that has the request's id is of another handler, and so does other work. */
+export function checkSameWork(request: JobRecord, { id, work }: JobRecord): void {
+  if (work === request.work) return;
+  const what = `no Job for ${request.work} was enqueued, because ${id} is a Job of ${work}`;
+  const fix = `all handlers share one set of ids, so add a prefix, as in ${request.work}:${id}`;
+  throw rangeError("conflict", `${what}: ${fix}`);
+}
+
+function checkWorks(matches: Matches): void {
+  for (const [request, existing] of matches) checkSameWork(request, existing);
 }
 
 async function insertWithIds(
   runtime: Runtime,
   requests: readonly JobRecord[],
-  { transaction, batch }: InsertContext,
+  { transaction, batch, isAtomic }: InsertContext,
 ): Promise<readonly (Enqueued | Promise<Enqueued>)[]> {
   const { store, retention } = runtime;
   const oneCall = { isOneCall: true };
@@ -111,8 +127,10 @@ async function insertWithIds(
     save: (writes) => store.flow.transact((tx) => tx.save(writes), transaction, oneCall),
   };
   const finders: readonly Finder[] = [(left) => byId(runtime, writer, left)];
-  if (freesIdsFirst(runtime, requests, { transaction, batch }))
-    await byId(runtime, writer, requests);
+  if (freesIdsFirst(runtime, requests, { transaction, batch })) {
+    const existing = await byId(runtime, writer, requests);
+    if (isAtomic) checkWorks(existing);
+  }
   const offered = withoutRepeats(requests);
   const options = { isOneCall: batch !== "mixed", kept: keptJobsOf(retention) };
   const keys = new Set((await store.insertJobs(offered, transaction, options)).map(keyText));
@@ -195,6 +213,7 @@ async function insertWithKeys(
   if (hasDependencies) await tx.holdOutcomes();
   if (hasDependencies || freesIdsFirst(runtime, requests, context)) {
     await findExisting(requests, finders.slice(0, 1), new Set(), repeated);
+    if (context.isAtomic) checkWorks(Array.from(repeated, ([job, { record }]) => [job, record]));
   }
   const dependencies = hasDependencies ? await loadDependencies(tx, requests) : [];
   if (hasDependencies) {

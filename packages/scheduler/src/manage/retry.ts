@@ -1,16 +1,18 @@
+import { quote } from "@mesh/input";
 import { isStateError, type RetryEvent } from "@mesh/jobs";
 import { unmetDependencies } from "../jobs/blocked-jobs.ts";
 import { takeTurns } from "../jobs/blocked-runs.ts";
 import { keyHolders } from "../jobs/insert.ts";
 import { followNotices } from "../jobs/notices.ts";
 import { isSameJob, loadUnreserved } from "../jobs/transitions.ts";
-import { isStoreError } from "../model/errors.ts";
+import { isStoreError, rangeError } from "../model/errors.ts";
 import { reopenedEvent } from "../model/events.ts";
 import { factsOf, flowOf, parentOf, requestedDeadlineOf } from "../model/job-state.ts";
 import { asBlocked, isActive } from "../model/phase.ts";
 import type { JobKey, JobRecord, JobWrite, ScheduleRecord } from "../model/records.ts";
 import { byKeyText, keyText } from "../model/records.ts";
 import { stateOf } from "../model/schedule.ts";
+import { storedName } from "../model/stored-names.ts";
 import { retryWrite } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
@@ -61,6 +63,24 @@ export async function retryJobs(
     left = reloaded.filter((job) => conflicts.some(({ history }) => history === job.history));
   }
   return { count, refusals: [...refusals, ...left.map(() => "it keeps changing; try again")] };
+}
+
+/** Discards the oldest unread message with this name of a Job that `retryJobs` can reopen. */
+export async function discardMessage(
+  runtime: Runtime,
+  job: JobRecord,
+  name: string,
+): Promise<void> {
+  const { waits, now } = runtime.store;
+  if ((await planRetries(runtime, [job], new Map())).retries.length === 0) return;
+  const message = await waits.oldestUnread(job, name);
+  // All discarded messages of one name share one entry, so that they cannot fill the journal.
+  const entry = { name: storedName("error", name, "discarded"), value: "{}", at: now() };
+  if (message && (await waits.markRead(job, { ...entry, kind: "step" }, message))) return;
+  throw rangeError(
+    "conflict",
+    `${job.id} was not retried: it has no unread message ${quote(name)}`,
+  );
 }
 
 /** Changes no Job. `holders` maps unique keys to Job ids, and gains the keys that the plan uses. */

@@ -44,8 +44,8 @@ export function enqueueManyContract(name: string, make: () => Promise<StoreUnder
       await scheduler.enqueue({ work: "count", id: "old", input: 1 });
       const views = await scheduler.enqueueMany([
         { work: "mail", id: "new" },
-        { work: "mail", id: "old" },
-        { work: "count", id: "new", input: 2 },
+        { work: "count", id: "old" },
+        { work: "mail", id: "new", input: 2 },
       ]);
       expect(views.map(({ id, work, isNew }) => [id, work, isNew])).toEqual([
         ["new", "mail", true],
