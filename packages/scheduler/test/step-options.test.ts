@@ -68,10 +68,10 @@ it.each([
 
 it("types the result of a step whose type is recursive, and keeps tuples", () => {
   type Json = string | null | Date | Json[] | { [key: string]: Json };
-  type Plain = string | null | Plain[] | { [key: string]: Plain };
+  type Plain = string | null | Date | Plain[] | { [key: string]: Plain };
   const generic = <T extends Json>({ step }: JobContext, load: () => Promise<T>) =>
     step("a", load) as Promise<T>;
   expectTypeOf(generic<string>).returns.toEqualTypeOf<Promise<string>>();
   expectTypeOf<Stored<Json>>().toExtend<Plain>();
-  expectTypeOf<Stored<[Date, 1]>>().toEqualTypeOf<[string, 1]>();
+  expectTypeOf<Stored<[Date, URL, 1]>>().toEqualTypeOf<[Date, string, 1]>();
 });

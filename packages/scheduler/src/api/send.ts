@@ -1,9 +1,9 @@
 import { mapOf, quote } from "@mesh/input";
 import type { MessageName, MessageValue } from "../model/contract.ts";
+import { decodeValue } from "../model/encoder.ts";
 import type { Defined } from "../model/enqueued-job.ts";
 import { rangeError, typeError, unknownJob } from "../model/errors.ts";
-import { describeLoss, type Loss } from "../model/lost-values.ts";
-import { decodeOutcome, encodeOutcome, errorOf } from "../model/values.ts";
+import { decodeOutcome, describeRefusal, encodeOrRefuse } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { MAX_MESSAGE_BYTES, MAX_UNREAD } from "../stores/waits.ts";
 import { check, keyName } from "../validation/input.ts";
@@ -28,7 +28,7 @@ export interface MessageCalls {
     options: SendOptions & { readonly work: Work },
   ): Promise<Sent>;
   /**
-   * Stores a JSON value of at most 64 KiB for the Job's `receive`; `undefined` arrives as `null`.
+   * Stores a value of at most 64 KiB for the Job's `receive`; `undefined` arrives as `null`.
    * Rejects if the Job is unknown, has finished or has 1000 unread messages, unless the
    * `idempotencyKey` repeats. Also rejects a message that the Job's definition does not allow.
    */
@@ -55,19 +55,19 @@ export function sender(ready: (transaction?: unknown) => Promise<Runtime>) {
     const job = jobKey("send", id, options);
     check({ name }, mapOf({ name: keyName }), "send received an invalid name");
     const notSent = `the message ${quote(name)} was not sent to ${id}`;
-    const losses: Loss[] = [];
-    const value = encodeOutcome(given ?? null, MAX_MESSAGE_BYTES, losses);
-    const problem = value === "{}" ? "it is not JSON" : errorOf(value);
-    if (problem?.includes("not JSON")) throw typeError("invalidArgument", `${notSent}: ${problem}`);
-    if (problem) throw rangeError("limitExceeded", `${notSent}: ${problem}`);
+    const value = encodeOrRefuse(given ?? null, { maxBytes: MAX_MESSAGE_BYTES });
+    if (value === "{}")
+      throw typeError("invalidArgument", `${notSent}: its toJSON returns nothing`);
+    if (typeof value !== "string") {
+      const text = `${notSent}: ${describeRefusal(value)}`;
+      throw value.isTooLarge
+        ? rangeError("limitExceeded", text)
+        : typeError("invalidArgument", text);
+    }
 
     const { transaction, idempotencyKey } = options ?? {};
     const runtime = await ready(transaction);
     const { store, newId, definitions } = runtime;
-    if (losses[0]) {
-      const message = `in the message ${quote(name)} to ${id}, ${describeLoss(losses[0])}`;
-      runtime.emit({ type: "worker.warning", code: "valueNotStored", at: store.now(), message });
-    }
     const expected = expectedWork(definitions, options);
     if (expected !== undefined || definitions?.listsMessages()) {
       const [record] = await store.loadJobs([job], transaction);
@@ -75,7 +75,7 @@ export function sender(ready: (transaction?: unknown) => Promise<Runtime>) {
       const refuse = (why: string): Error => typeError("invalidArgument", `${notSent}: ${why}`);
       if (work !== (expected ?? work)) throw refuse(`it is a Job of ${work}, not of ${expected}`);
       if (work !== undefined) {
-        const message = { work, name, value: decodeOutcome(value).value };
+        const message = { work, name, value: decodeValue(decodeOutcome(value)) };
         await checkMessage(definitions?.contractOf(work), message, refuse);
       }
     }

@@ -12,11 +12,10 @@ import { EARLIER_IDS, type HandlerCalls, type Repeatable } from "../runtime/cont
 import { duration, durationMs } from "../validation/durations.ts";
 import { check, nameUpTo } from "../validation/input.ts";
 import { type AttemptHandle, completeWithin, SNOOZE } from "./attempt/attempt.ts";
-import { parseNow } from "./attempt/contracts.ts";
+import { encodeResult, parseNow } from "./attempt/contracts.ts";
 import { duringFailover } from "./attempt/outage.ts";
 import { reporterOf } from "./attempt/progress.ts";
 import type { RateLimit } from "./attempt/rate-limit.ts";
-import { encodeOrWarn } from "./attempt/warnings.ts";
 import { type Calls, callsOf, NOT_WATCHED, type Unmet, type Watcher } from "./calls/calls.ts";
 
 /** A running attempt, with everything that is needed to build its handler's context. */
@@ -254,7 +253,7 @@ function toolsOf(handle: ContextHandle, attemptNumber: number): Tools {
       const checked = isPlainMap(options)
         ? { ...options, result: parseNow(handle, "result", options.result) }
         : options;
-      const encode = (result: unknown): string => encodeOrWarn(handle, "the result", result);
+      const encode = (result: unknown): string => encodeResult(handle, result);
       const [earlier, write] = [completing, completeWithin(handle, checked, encode)];
       completing = write.catch(() => earlier);
       await write;

@@ -4,15 +4,14 @@ import { isPermanentError, PermanentError } from "../model/errors.ts";
 import type { Handler, JobContext, Middleware, WorkDefinition } from "../model/handler.ts";
 import type { AnyHandler } from "../model/handler-context.ts";
 import { asMeshHandler } from "../model/handler-frame.ts";
-import { describeLoss, isObservable } from "../model/lost-values.ts";
+import { helpFor, isObservable } from "../model/lost-values.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { exitCodeOf, messageOf } from "../model/thrown.ts";
 import { parseValue } from "../validation/schema.ts";
 import { SNOOZE } from "./attempt/attempt.ts";
-import { encodeResult } from "./attempt/contracts.ts";
+import { encodeResult, parseResult } from "./attempt/contracts.ts";
 import { type RateLimit, rateLimitOf } from "./attempt/rate-limit.ts";
 import { retryAfterMsOf } from "./attempt/retry-after.ts";
-import { encodeOrWarn } from "./attempt/warnings.ts";
 import { nextTurn, watcherOf } from "./calls/calls.ts";
 import { type ContextHandle, contextOf, enterHandler } from "./context.ts";
 
@@ -62,11 +61,12 @@ export function runHandler(
     (value) => {
       // Subscribing would do the work twice if the handler has subscribed too.
       if (isObservable(value)) {
-        return end(failureOf(new PermanentError(describeLoss({ path: [], type: "Observable" }))));
+        const message = `the handler returned an Observable: ${helpFor("Observable")}`;
+        return end(failureOf(new PermanentError(message)));
       }
-      const checked = isOfDefinition ? encodeResult(handle, value) : undefined;
+      const checked = isOfDefinition ? parseResult(handle, value) : undefined;
       if (checked) return checked.then((json) => end({ ...SUCCESS, result: json }));
-      return end(isOfDefinition ? successOf(handle, value) : SUCCESS);
+      return end(successOf(handle, value));
     },
     (error: unknown) => end(failureOf(error)),
   );
@@ -95,7 +95,7 @@ async function endRefused(
 function successOf(handle: ContextHandle, value: unknown): AttemptEnding {
   return value === undefined || value === SNOOZE
     ? SUCCESS
-    : { status: "stopped", exitCode: 0, result: encodeOrWarn(handle, "the result", value) };
+    : { status: "stopped", exitCode: 0, result: encodeResult(handle, value) };
 }
 
 function failureOf(error: unknown): AttemptEnding {
@@ -114,7 +114,7 @@ function failureOf(error: unknown): AttemptEnding {
 const ownFunctions = /* @__PURE__ */ new WeakMap<Handler, object>();
 const ofDefinitions = /* @__PURE__ */ new WeakSet<Handler>();
 
-/** Whether the handler was composed from a definition, whose return value is the Job's result. */
+/** Whether the handler was composed from a definition. */
 const isDefinition = (handler: Handler): boolean => ofDefinitions.has(handler);
 
 /** Composes a handler: the middleware, outermost first, then input validation, then the handler. */
@@ -129,7 +129,8 @@ export function composeHandler(given: AnyHandler, shared: readonly Middleware[])
   const parseAndEnter = async (context: JobContext): Promise<unknown> => {
     if (schema !== undefined) {
       const subject = { work: context.work, field: "input", value: context.input };
-      const input = await parseValue(schema, subject, (message) => new PermanentError(message));
+      // The attempt is retried, because a newer worker may accept the input.
+      const input = await parseValue(schema, subject, (message) => new Error(message));
       Object.assign(context, { input });
     }
     return asMeshHandler(() => enter(context));

@@ -8,6 +8,7 @@ import {
 } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { failureReasonOf, type JobStatus } from "@mesh/jobs";
+import { decodeValue } from "../model/encoder.ts";
 import { decodeInput } from "../model/input.ts";
 import { factsOf, parentOf, readJob, startsOf, type WorkState } from "../model/job-state.ts";
 import { explainCause } from "../model/losses.ts";
@@ -187,7 +188,7 @@ export interface JobDetails {
   readonly endedAt?: Date | undefined;
   /** The message of the last finished attempt, such as its error. */
   readonly message?: string | undefined;
-  /** What the handler of a definition returned. */
+  /** What the handler returned. */
   readonly result?: unknown;
   /** Why that could not be stored. The Job has succeeded all the same. */
   readonly resultError?: string | undefined;
@@ -204,7 +205,8 @@ export function jobDetails(record: JobRecord): JobDetails {
   const due = dueAtOf(record);
   const dueAt = due !== undefined && isRealTime(due) ? new Date(due) : undefined;
   const { input, group, priority } = decodeInput(readJob(record).job.spec);
-  const { value: result, error: resultError } = decodeOutcome(record.result);
+  const outcome = decodeOutcome(record.result);
+  const [result, resultError] = [decodeValue(outcome), outcome.error];
   return {
     namespace,
     id,
@@ -315,9 +317,13 @@ export function reportsOf(entries: readonly JobDataEntry[]): JobReports {
   const isHidden = / \(((message|children)\) \(due|race|error) [\w-]{16}\)$/;
   const steps = entries
     .filter(({ kind, name }) => kind === "step" && !isHidden.test(name))
-    .map(({ name, at, value }) => ({ name, at: new Date(at), result: decodeOutcome(value).value }));
+    .map(({ name, at, value }) => ({
+      name,
+      at: new Date(at),
+      result: decodeValue(decodeOutcome(value)),
+    }));
   return {
-    ...(progress && { progress: decodeOutcome(progress.value).value }),
+    ...(progress && { progress: decodeValue(decodeOutcome(progress.value)) }),
     ...(lines.length > 0 && { logs: lines.map((line) => ({ ...line, at: new Date(line.at) })) }),
     ...(dropped > 0 && { droppedLogs: dropped }),
     ...(steps.length > 0 && { steps }),

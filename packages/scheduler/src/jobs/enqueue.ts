@@ -4,7 +4,7 @@ import { createJob } from "@mesh/jobs";
 import { deadlineWithDelay } from "@mesh/jobs/internal";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import { rangeError, typeError } from "../model/errors.ts";
-import { DEFAULT_INPUT_BYTES, encodeInput, type InputLosses } from "../model/input.ts";
+import { DEFAULT_INPUT_BYTES, encodeInput } from "../model/input.ts";
 import { newRecord, type RunFacts, type WorkSpec } from "../model/job-state.ts";
 import { asBlocked } from "../model/phase.ts";
 import type { JobKey, JobRecord, ScheduleRecord } from "../model/records.ts";
@@ -17,8 +17,7 @@ import {
   withoutNegative,
   withShortestDeadline,
 } from "../validation/durations.ts";
-import { checkInputSize, checkJob } from "../validation/input.ts";
-import { warnOfLosses } from "./input-checks.ts";
+import { checkInputSize, checkJob, DEFAULTED } from "../validation/input.ts";
 
 /** Validates a Job and builds its record. Throws if the Job is invalid. */
 export function recordOfJob(
@@ -31,7 +30,6 @@ export function recordOfJob(
   checkJob(job);
   const { maxInputBytes: maxBytes = DEFAULT_INPUT_BYTES } = runtime;
   const limit = { maxBytes, of: job.id ?? `a Job for ${job.work}`, canBeRaised: true };
-  const losses: InputLosses = new Map();
   const {
     id = child?.id ?? runtime.newId(),
     startAt,
@@ -41,7 +39,7 @@ export function recordOfJob(
     after: givenAfter,
     onDependencyFailure,
     ...rest
-  } = encodeInput(runtime.definitions?.withDefaults(job) ?? job, limit, losses);
+  } = encodeInput(runtime.definitions?.withDefaults(job) ?? job, limit);
   const now = runtime.store.now();
   const spec: WorkSpec = storablePolicy(Object.assign(rest, { name: nameOf(rest.work) }));
   const debounce = givenDebounce && withoutNegative(givenDebounce, ["seconds", "maxSeconds"]);
@@ -56,6 +54,7 @@ export function recordOfJob(
   checkIdIsFree(id);
   const start = hasPassedDeadline(spec) ? expiredStart(spec, now) : startAfter(waits, spec, now);
   const created = createJob(start.spec, { jobId: id, namespace, now: start.createdAt });
+  if (runtime.definitions) Object.assign(created.state.job.spec, { given: givenFieldsOf(job) });
   const record = newRecord(created, {
     parent: child?.parent,
     startAt: start.waits.startAt,
@@ -68,9 +67,11 @@ export function recordOfJob(
     trace: child ? child.trace : runtime.telemetry?.trace(),
   });
   checkInputSize(record.spec, limit);
-  warnOfLosses(runtime, spec.work, losses);
   return start.waits.after === undefined ? record : asBlocked(record);
 }
+
+export const givenFieldsOf = (job: object): readonly string[] =>
+  DEFAULTED.filter((field) => Reflect.get(job, field) !== undefined);
 
 /** What a new Job waits for, and its spec with a deadline that counts from `createdAt`. */
 interface Start {

@@ -1,10 +1,10 @@
 import { createJob, currentTask, isJobSpecError, type TransitionEvent } from "@mesh/jobs";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
-import { newRecord, readJob, type WorkSpec } from "../model/job-state.ts";
+import { type EnqueuedSpec, newRecord, readJob, type WorkSpec } from "../model/job-state.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 import { advanceByAll } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { nameOf } from "./enqueue.ts";
+import { givenFieldsOf, nameOf } from "./enqueue.ts";
 import { withFollowUp } from "./follow-up.ts";
 
 interface Rejection extends JobKey {
@@ -24,7 +24,8 @@ export function rejectedJob(
   const { store, definitions, retention } = runtime;
   const at = store.now();
   const given = { work, input, group, priority };
-  const spec: WorkSpec = { ...(definitions?.withDefaults(given) ?? given), name: nameOf(work) };
+  const merged = definitions?.withDefaults(given) ?? given;
+  const spec: EnqueuedSpec = { ...merged, name: nameOf(work), given: givenFieldsOf(given) };
   const awaitsDefaults = definitions?.awaitsDefaults(given);
   const created = createWithInput(spec, { jobId: id, namespace, now: at });
   const pending = newRecord(created, { uid, unique, awaitsDefaults });

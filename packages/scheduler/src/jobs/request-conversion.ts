@@ -13,7 +13,6 @@ import { encodeOutcome, errorOf } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { StoredRequest } from "../stores/requests.ts";
 import { MAX_MESSAGE_BYTES } from "../stores/waits.ts";
-import { checkMessage } from "../validation/schema.ts";
 import { checkNoOwner, possibleOwner, recordOfJob } from "./enqueue.ts";
 import { type Enqueued, insertJobs } from "./insert.ts";
 import { rejectedJob } from "./rejected-job.ts";
@@ -144,7 +143,6 @@ async function storeMessages(
     const value = parseExactJson(request.value ?? "null");
     const problem =
       (request.seq === refusal?.seq ? refusal.reason : undefined) ??
-      (job && (await refusalOf(runtime, { work: job.work, name: request.name, value }))) ??
       (await storeMessage(conversion, request, value));
     if (problem === undefined) continue;
     report(request, problem);
@@ -158,24 +156,6 @@ async function storeMessages(
   }
 }
 
-/**
- * Why the Job's definition does not allow the message, or undefined. Only the handler's own
- * definition is checked, because a contract that another service imports may be outdated.
- */
-async function refusalOf(
-  { definitions }: Runtime,
-  message: Parameters<typeof checkMessage>[1],
-): Promise<string | undefined> {
-  let refusal: string | undefined;
-  const refuse = (reason: string): Error => {
-    refusal = reason;
-    return new Error(reason);
-  };
-  // Ignore an error of the schema itself: `receive` validates the message again.
-  await checkMessage(definitions?.definitionOf(message.work), message, refuse).catch(() => {});
-  return refusal;
-}
-
 /** Stores a message from SQL. Returns the reason if its value is invalid or its Job is unknown. */
 async function storeMessage(
   { runtime, transaction }: Conversion,
@@ -183,7 +163,7 @@ async function storeMessage(
   value: unknown,
 ): Promise<string | undefined> {
   // SQL has checked the size already. Allow more here, since encoding quotes large integers.
-  const json = encodeOutcome(value, 2 * MAX_MESSAGE_BYTES);
+  const json = encodeOutcome(value, { maxBytes: 2 * MAX_MESSAGE_BYTES });
   if (errorOf(json) !== undefined) return errorOf(json);
   // The default key is deterministic, so that repeating an interrupted conversion adds no
   // duplicate.

@@ -8,13 +8,12 @@ import {
 } from "@mesh/jobs";
 import type { Refusals } from "@mesh/jobs/internal";
 import { groupBy } from "../model/collections.ts";
-import { jobEvent, jobEvents, withError } from "../model/events.ts";
+import { jobEvents, withError } from "../model/events.ts";
 import { factsOf, readJob, taskAt, type WorkState } from "../model/job-state.ts";
 import { isBlocked, isFinished, isLeased } from "../model/phase.ts";
 import { sleep } from "../model/real-timers.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 import { byKeyText, keyText } from "../model/records.ts";
-import { errorOf } from "../model/values.ts";
 import { keepingPlace } from "../model/waits.ts";
 import {
   type Advance,
@@ -223,10 +222,6 @@ function publish(
     state = step.state ?? state;
     results[index] = { record, state, wasIgnored: step.outcome === "ignored" };
   });
-  const lost = first.record.result === undefined && errorOf(write?.next?.result);
-  if (!lost) return;
-  const message = `${first.record.id} succeeded, but its result was not stored: ${lost}`;
-  emit(jobEvent("job.problem", first.record, { at, message }));
 }
 
 /** Whether a record is that of the same Job, and not of a later one that has its id. */

@@ -3,7 +3,7 @@ import { deadlineOf } from "@mesh/jobs";
 import { awaitsFirstStart, rescheduleJob } from "@mesh/jobs/internal";
 import { loadUnreserved } from "../jobs/transitions.ts";
 import { rangeError, typeError, unknownJob } from "../model/errors.ts";
-import { factsOf, flowOf, readJob, refusalsOf } from "../model/job-state.ts";
+import { type EnqueuedSpec, factsOf, flowOf, readJob, refusalsOf } from "../model/job-state.ts";
 import { dueAtOf, isBlocked, isDue, isQueued } from "../model/phase.ts";
 import type { JobKey, JobRecord } from "../model/records.ts";
 import { waitsOf } from "../model/waits.ts";
@@ -40,7 +40,12 @@ export async function reschedule(
     }
     if (hasTime) next = withStart(next, Math.max(startAt, now), now);
     if (priority !== undefined) {
-      next = { ...next, spec: specWith(next, { priority }), flow: { ...flowOf(next), priority } };
+      const { given } = readJob(before).job.spec as EnqueuedSpec;
+      const spec = specWith(next, {
+        priority,
+        given: given && [...new Set([...given, "priority"])],
+      });
+      next = { ...next, spec, flow: { ...flowOf(next), priority } };
     }
     const written = await store.flow.transact((tx) => tx.replace([next]));
     if (written.length > 0) return true;
@@ -69,9 +74,15 @@ function withStart(job: JobRecord, startAt: Instant, now: Instant): JobRecord {
     history: job.history && historyText(state, refusalsOf(job)),
   };
   if (isBlocked(job)) return next;
+  const wakeAt = deadlineOf(state.job);
+  if (wakeAt !== undefined && wakeAt <= startAt) {
+    const why = `it has run, and its deadline is ${new Date(wakeAt).toISOString()}`;
+    const fix = "choose an earlier time, or cancel it and enqueue a new Job";
+    throw rangeError("conflict", `${job.id} cannot start that late: ${why}; ${fix}`);
+  }
   // A Job that stays due keeps its place in the queue.
   const dueAt = startAt === now && isDue(job, now) ? dueAtOf(job) : startAt;
-  return { ...next, dueAt, wakeAt: deadlineOf(state.job) };
+  return { ...next, dueAt, wakeAt };
 }
 
 const specWith = ({ spec }: JobRecord, fields: object): string =>

@@ -24,9 +24,8 @@ export interface EnqueuedJob extends Omit<JobPolicy, "name"> {
   /** The name of a handler. */
   readonly work: string;
   /**
-   * The handler gets what `JSON.stringify` keeps, but with `Date`s as `Date`s. What would lose
-   * data, such as a `Map` or a `Buffer`, is refused. At most 256 KiB, unless `maxInputBytes`
-   * raises the limit.
+   * JSON's types, `Date`s and bytes. What would lose data, such as a `Map` or `NaN`, is refused. At
+   * most 256 KiB, unless `maxInputBytes` raises the limit.
    */
   readonly input?: unknown;
   /**
@@ -105,7 +104,7 @@ export type InputOf<H> = H extends (context: infer C) => unknown
 /** What is stored of a handler's return value. */
 export type ResultOf<H> = H extends { readonly result: InputSchema<unknown, infer Output> }
   ? Stored<Output>
-  : H extends { readonly handler: (context: never) => infer R }
+  : H extends ((context: never) => infer R) | { readonly handler: (context: never) => infer R }
     ? Stored<Exclude<Awaited<R>, Snoozed>>
     : unknown;
 

@@ -65,7 +65,7 @@ export interface ChildrenOptions<Policy extends ChildFailurePolicy = ChildFailur
   readonly key?: string | undefined;
 }
 
-/** How a child has ended. One whose result could not be stored counts as failed. */
+/** How a child has ended. Reading a `result` that could not be stored throws. */
 export type ChildOutcome<
   Result = unknown,
   Policy extends ChildFailurePolicy = ChildFailurePolicy,

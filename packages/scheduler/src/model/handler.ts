@@ -42,7 +42,7 @@ export interface JobContext<Input = unknown> extends WorkContext<Input> {
   readonly priority?: number;
   readonly group?: string | undefined;
   /**
-   * Runs `run` and stores its result as JSON. Later attempts get that result without running it.
+   * Runs `run` and stores its result. Later attempts get that result without running it.
    * A result that is too large or not JSON throws a `PermanentError`, and `run` is not repeated. A
    * step that returns `snooze(…)` stays unfinished. No step starts once the signal is aborted.
    */
@@ -133,7 +133,7 @@ export interface WorkDefinition<Input = unknown, Result = unknown, Given = Input
   /** Checks each value of `progress`, and must be synchronous. Its output is stored. */
   readonly progress?: InputSchema | undefined;
   /**
-   * The messages that the handler can `receive`, by name. `send` checks them as JSON, and the
+   * The messages that the handler can `receive`, by name. `send` checks them, and the
    * worker again. The handler gets the output.
    */
   readonly messages?: Readonly<Record<string, InputSchema>> | undefined;

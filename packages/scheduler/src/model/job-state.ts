@@ -13,6 +13,7 @@ import type {
 import { currentTask, parseJobState, transitionJob } from "@mesh/jobs";
 import type { DependencyFailurePolicy } from "@mesh/jobs/internal";
 import { deadlineWithoutDelay, type Refusals, type StartTimes } from "@mesh/jobs/internal";
+import type { TypeMarks } from "./encoder.ts";
 import { flowColumns, NO_GROUP } from "./flow-keys.ts";
 import type { FlowColumns, JobRecord } from "./records.ts";
 
@@ -26,6 +27,14 @@ export interface WorkSpec extends JobPolicy {
   readonly priority?: number | undefined;
   /** Typically a tenant. The groups of a handler take turns, and can have limits. */
   readonly group?: string | undefined;
+}
+
+/** The spec of an enqueued Job, as it is stored. */
+export interface EnqueuedSpec extends WorkSpec {
+  /**
+   * The fields that its caller gave, of those that can have defaults. If absent, all count as given.
+   */
+  readonly given?: readonly string[] | undefined;
 }
 
 export type WorkState = JobState<WorkSpec>;
@@ -252,7 +261,7 @@ function pastState({ history, spec }: JobRecord): WorkState {
   const { job, tasks } = parseHistory(history as string);
   // The parser would copy the input, and count it against its bounds on size and depth.
   const whole = specOf(spec);
-  const { input: _, dates: __, ...policy } = whole as WorkSpec & { readonly dates?: unknown };
+  const { input: _, dates: __, types: ___, ...policy } = whole as WorkSpec & TypeMarks;
   const state = parseJobState<WorkSpec>({ v: 1, job: { ...job, spec: policy }, tasks });
   return { ...state, job: { ...state.job, spec: whole } };
 }

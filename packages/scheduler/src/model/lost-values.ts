@@ -1,35 +1,38 @@
-// JSON silently turns many objects into `{}`. A handler may return one and never use it, as in
-// `step("ping", () => fetch(url))`, so the loss is reported, and only its use is an error.
+// JSON silently turns many objects into `{}`. A step may return one that its handler never uses, as
+// in `step("ping", () => fetch(url))`, so there only its use is an error.
 
 import { PermanentError } from "./errors.ts";
 
-/** A part of a value that JSON does not keep. */
+/** A part of a step's result that was not stored. */
 export interface Loss {
-  readonly path: readonly string[];
+  readonly path: readonly (string | number)[];
   readonly type: string;
-  /** True if the copy may still be what the handler wants, as with the own fields of an error. */
-  readonly isUsable?: true;
 }
 
-const KEPT = ["Array", "String", "Number", "Boolean", "Arguments", "Module"];
+/** The type of each part that `asLost` has made, so that it is not stored again as data. */
+const LOST = /* @__PURE__ */ Symbol.for("mesh.lost");
 
-/** What JSON loses of this object, after its `toJSON`, and leaving its fields aside. */
-export function lossOf(value: object): Omit<Loss, "path"> | undefined {
-  const prototype: object | null = Object.getPrototypeOf(value);
-  if (prototype === null || prototype === Object.prototype) return undefined;
-  const type = Object.prototype.toString.call(value).slice("[object ".length, -1);
-  if (KEPT.includes(type)) return undefined;
-  if (ArrayBuffer.isView(value) || type === "Response" || type === "Request") return { type };
-  if (isObservable(value)) return { type: "Observable", isUsable: true };
+export const tagOf = (value: object): string =>
+  Object.prototype.toString.call(value).slice("[object ".length, -1);
+
+/** The name of an instance's type, if its own fields do not hold its data. */
+export function lostTypeOf(value: object): string | undefined {
+  const tag = tagOf(value);
+  if (LOST in value) return value[LOST] as string;
+  if (value instanceof Map || value instanceof Set) return value instanceof Map ? "Map" : "Set";
+  if (isObservable(value)) return "Observable";
   const keys = Object.keys(value);
-  if (type === "Error" || value instanceof Error)
-    return keys.includes("message") ? undefined : { type: "Error", isUsable: true };
-  if (typeof Reflect.get(value, "pipe") === "function") return { type: "stream", isUsable: true };
+  if (tag === "Error" || value instanceof Error)
+    return keys.includes("message") ? undefined : "Error";
+  if (typeof Reflect.get(value, "pipe") === "function") return "stream";
+  const isCollection = Symbol.iterator in value && "has" in value;
+  if (isCollection || tag === "Response" || tag === "Request")
+    return tag === "Object" ? "collection" : tag;
   if (keys.length > 0) return undefined;
-  if (type !== "Object") return { type };
+  if (tag !== "Object") return tag;
   // The getters and methods of a class without own fields read private ones.
-  const hasMembers = Object.getOwnPropertyNames(prototype).some((name) => !(name in {}));
-  return hasMembers ? { type: "instance with only private fields", isUsable: true } : undefined;
+  const members = Object.getOwnPropertyNames(Object.getPrototypeOf(value));
+  return members.some((name) => !(name in {})) ? "instance with only private fields" : undefined;
 }
 
 /** Recognises RxJS by its operators, and other libraries by the key that they interoperate with. */
@@ -40,51 +43,37 @@ export function isObservable(value: unknown): boolean {
   return has("subscribe") && (has("pipe") || has(interop));
 }
 
-export function describeLoss({ path, type }: Loss): string {
-  const where = path.length === 0 ? "" : ` at ${path.join(".")}`;
-  if (type === "Observable") {
-    return `Mesh does not subscribe to the Observable${where}: await lastValueFrom(observable)`;
-  }
-  if (isTypedArray({ type }))
-    return `the ${type}${where} becomes an object of numbers: use an array, or bytes as Base64`;
-  return `JSON cannot hold the ${type}${where}: use plain data, with bytes as Base64`;
+/** What to store instead of a value with this type. */
+export function helpFor(type: string): string {
+  if (type === "Observable") return "await lastValueFrom(observable), as Mesh does not subscribe";
+  if (type === "Map") return "use Object.fromEntries(map), or an array";
+  if (type === "Set") return "use an array";
+  if (type === "bigint") return "use a string";
+  if (type === "Error") return "use its message";
+  if (type === "ArrayBuffer") return "use a Buffer";
+  if (type === "invalid Date") return "use a valid one, or null";
+  return /NaN|Infinity/.test(type) ? "use a finite number, or null" : "use plain data";
 }
 
 /**
- * Changes the stored value, so that reading a member of what was lost, such as the `ok` of a
- * `Response`, throws a `PermanentError`. The guard is a prototype, which no copy looks at.
+ * Changes the stored fields of what was lost, so that reading any other member, such as the `ok` of
+ * a `Response`, throws a `PermanentError`. The guard is a prototype, which no copy looks at.
  */
-export function withLossesGuarded(value: unknown, losses: readonly Loss[], what: string): unknown {
-  for (const loss of losses.filter(({ isUsable }) => !isUsable)) {
-    const copy = loss.path.reduce((outer, key) => Reflect.get(outer, key), value as object);
-    if (isTypedArray(loss)) {
-      // Its JSON has all the items. Without a length, `Buffer.from` and the like would take none.
-      Object.defineProperty(copy, "length", { value: Object.keys(copy).length, writable: true });
-      continue;
-    }
-    const members = membersOf(loss.type);
-    const get = (base: object, key: PropertyKey, own: object): unknown => {
-      if (key in base || !members.includes(key)) return Reflect.get(base, key, own);
-      throw new PermanentError(`${what} was not stored whole: ${describeLoss(loss)}`);
-    };
-    Object.setPrototypeOf(copy, new Proxy(Object.prototype, { get }));
-  }
-  return value;
-}
-
-const isTypedArray = ({ type }: Pick<Loss, "type">): boolean => type.endsWith("Array");
-
-const ITERATORS: readonly PropertyKey[] = [Symbol.iterator, Symbol.asyncIterator];
-
-/** What a program would read of a value with this type, and its JSON lacks. */
-function membersOf(type: string): readonly PropertyKey[] {
-  let prototype: object | null | undefined = Reflect.get(globalThis, type)?.prototype;
-  if (!prototype) return ["next", ...ITERATORS];
-  const members: PropertyKey[] = type.endsWith("ArrayBuffer") ? [Symbol.iterator] : [];
-  for (; prototype; prototype = Object.getPrototypeOf(prototype))
-    members.push(...Reflect.ownKeys(prototype));
+export function asLost(stored: unknown, { path, type }: Loss, subject: string): unknown {
+  if (typeof stored !== "object" || stored === null || tagOf(stored) !== "Object") return stored;
+  const where = path.length === 0 ? "" : ` at ${path.join(".")}`;
+  const fail = (): never => {
+    const lost = `JSON cannot hold the ${type}${where}: ${helpFor(type)}`;
+    throw new PermanentError(`${subject} was not stored whole: ${lost}`);
+  };
+  if (type === "function") return fail;
+  const base = { [LOST]: type, [Symbol.for("nodejs.util.inspect.custom")]: () => `[${type}]` };
   // Awaiting, printing or serializing a value reads some members without using it.
-  return members.filter((key) =>
-    typeof key === "symbol" ? ITERATORS.includes(key) : key !== "then" && key !== "toJSON",
-  );
+  const isUse = (key: string | symbol): boolean =>
+    typeof key === "symbol"
+      ? key === Symbol.iterator || key === Symbol.asyncIterator
+      : !(key in base) && key !== "then" && key !== "toJSON";
+  const get = (_: object, key: string | symbol, own: object): unknown =>
+    isUse(key) ? fail() : Reflect.get(base, key, own);
+  return Object.setPrototypeOf(stored, new Proxy(base, { get }));
 }

@@ -18,11 +18,11 @@ import { skipAbsence } from "@mesh/concurrency/internal";
 import { type Diagnostic, type Instant, problem, quote } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
 import { FOREVER } from "@mesh/views";
-import { checkStoredInput, warnOfLosses } from "../jobs/input-checks.ts";
+import { checkStoredInput } from "../jobs/input-checks.ts";
 import type { When } from "../model/enqueued-job.ts";
 import { rangeError } from "../model/errors.ts";
 import { passedOverEvent } from "../model/events.ts";
-import { DEFAULT_INPUT_BYTES, encodeInput, type InputLosses } from "../model/input.ts";
+import { DEFAULT_INPUT_BYTES, encodeInput } from "../model/input.ts";
 import type { WorkSpec } from "../model/job-state.ts";
 import { isBlocked } from "../model/phase.ts";
 import type {
@@ -149,8 +149,7 @@ export function prepareSchedule(
   checkCronJob(cronJob);
   const { kind: _, jobTemplate, key, ...declared } = cronJob;
   const limit = { maxBytes: DEFAULT_INPUT_BYTES, of: "jobTemplate" };
-  const losses: InputLosses = new Map();
-  const template = checkTemplate(storablePolicy(encodeInput(jobTemplate, limit, losses)));
+  const template = checkTemplate(storablePolicy(encodeInput(jobTemplate, limit)));
   const { name } = declared;
   const identity = identityOf(namespace, name, isScheduleName(name) ? key : undefined);
   const spec = { ...declared, name: identity.name };
@@ -163,7 +162,6 @@ export function prepareSchedule(
   if (errors.length > 0) throw new ScheduleSpecError(errors);
   // Refuses epoch seconds, which would be valid instants in 1970.
   for (const field of BOUNDS) optionalInstantOf(spec[field], field, store.now());
-  warnOfLosses(runtime, jobTemplate.work, losses);
   return { identity, spec, template, work: jobTemplate.work };
 }
 

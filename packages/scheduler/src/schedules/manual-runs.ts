@@ -17,6 +17,7 @@ import { givenSpecOf } from "../jobs/late-defaults.ts";
 import { rangeError } from "../model/errors.ts";
 import { decodeInput, MAX_INPUT_BYTES } from "../model/input.ts";
 import {
+  type EnqueuedSpec,
   factsOf,
   flowOf,
   historyOf,
@@ -24,7 +25,6 @@ import {
   readJob,
   requestedDeadlineOf,
   startsOf,
-  type WorkSpec,
 } from "../model/job-state.ts";
 import type {
   JobKey,
@@ -38,6 +38,7 @@ import type {
 import { stateOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { randomId } from "../runtime/ids.ts";
+import { DEFAULTED } from "../validation/input.ts";
 import { templateOf } from "./decide.ts";
 import { editSchedule } from "./edit.ts";
 
@@ -162,8 +163,8 @@ export function repeatNames(id: string, count: number): readonly string[] {
 export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<string> {
   const { id, namespace } = record;
   // An earlier release copies `hasOnFailed` into a spec, with the stored defaults of its handler.
-  const stored = givenSpecOf(record) as WorkSpec & { readonly hasOnFailed?: true };
-  const { name: _, hasOnFailed: __, ...job } = decodeInput(stored);
+  const stored = givenSpecOf(record) as EnqueuedSpec & { readonly hasOnFailed?: true };
+  const { name: _, hasOnFailed: __, given = DEFAULTED, ...job } = decodeInput(stored);
   const { store } = runtime;
   const { unique, debounce, failure } = factsOf(record);
   if (mayLackDependencies(record)) {
@@ -173,10 +174,14 @@ export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<st
     );
   }
   const activeDeadlineSeconds = requestedDeadlineOf(record) ?? job.activeDeadlineSeconds;
+  // What the caller never gave comes from the handler's present defaults.
+  const defaulted = DEFAULTED.flatMap((field) =>
+    given.includes(field) ? [] : [[field, undefined]],
+  );
   // The process that enqueued the Job has accepted its size.
   const withAnySize = { ...runtime, maxInputBytes: MAX_INPUT_BYTES };
   for (const again of repeatNames(id, MAX_RUNS)) {
-    const fields = { id: again, unique, activeDeadlineSeconds };
+    const fields = { id: again, unique, activeDeadlineSeconds, ...Object.fromEntries(defaulted) };
     let next = recordOfJob(withAnySize, { ...job, ...fields }, namespace);
     if (failure) next = { ...next, run: JSON.stringify({ ...factsOf(next), failure }) };
     // It takes its turn among the Jobs of the key, but replaces no newer request.

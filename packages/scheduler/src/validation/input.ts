@@ -12,6 +12,7 @@ import {
   utf8Length,
   wholeNumber,
 } from "@mesh/input";
+import { sizeRefusal } from "../model/encoder.ts";
 import { rangeError, typeError } from "../model/errors.ts";
 import { DEFAULT_INPUT_BYTES, type InputLimit, inputTooLarge } from "../model/input.ts";
 import type { WorkSpec } from "../model/job-state.ts";
@@ -77,6 +78,11 @@ export const TEMPLATE = {
   priority,
   group: keyName,
 } satisfies Record<Exclude<keyof WorkSpec, "work" | "name">, Check>;
+
+/** The fields for which a handler can have defaults. */
+export const DEFAULTED: readonly string[] = /* @__PURE__ */ Object.keys(TEMPLATE).filter(
+  (field) => field !== "input" && field !== "group",
+);
 
 const MAX_DEPENDENCIES = 1_000;
 
@@ -144,7 +150,8 @@ export function checkCronJob(cronJob: unknown): void {
 export function checkInputSize(json: string, limit: InputLimit): void {
   if (json.length * 3 <= limit.maxBytes) return;
   const bytes = utf8Length(json);
-  if (bytes > limit.maxBytes) throw inputTooLarge(limit, `${Math.ceil(bytes / 1024)}`);
+  if (bytes > limit.maxBytes)
+    throw inputTooLarge(limit, sizeRefusal(Math.ceil(bytes / 1024), limit.maxBytes));
 }
 
 /** Throws if the JSON exceeds the default limit of an input. */

@@ -12,7 +12,6 @@ import { inNeutralContext } from "../model/neutral-context.ts";
 import { leaseEndOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import { stateOf } from "../model/schedule.ts";
-import { errorOf } from "../model/values.ts";
 import { firstSuccess, keepSecondsOf } from "../model/writes.ts";
 import { MAX_TIMER_MS, waitAtMost } from "../runtime/clock.ts";
 import { callOnError, callOnSucceeded, recordAfter } from "./attempt-hooks.ts";
@@ -72,9 +71,13 @@ export function startAttempt(
   const handler = worker.handlers.get(record.work) as Handler;
   const signal = (): AbortSignal => signalOf(attempt);
   const pause = (limit: RateLimit): Promise<boolean> => pauseFor(worker, attempt.record, limit);
+  const drain = {
+    hasBegun: (): boolean => worker.isStopped,
+    interrupt: (): void => abort(worker, attempt, "stopping"),
+  };
   runHandler(
     handler,
-    { runtime: worker.runtime, attempt, spec, signal, pause, tools: undefined },
+    { runtime: worker.runtime, attempt, spec, signal, pause, drain, tools: undefined },
     (ending) => {
       if (attempt.ending === undefined) finish(worker, attempt, ending);
       // The attempt was abandoned, and its handler has ended after all. An error in storing the
@@ -174,14 +177,8 @@ function vacate(worker: WorkerState, attempt: Running, ending: AttemptEnding): v
   worker.onFreeSlot();
 }
 
-const isFirstSuccess = (
-  { record, isReleased }: Running,
-  { status, result }: AttemptEnding,
-): boolean =>
-  status === "stopped" &&
-  !isReleased &&
-  !errorOf(result) &&
-  (record.history ?? record.scheduleUid) === undefined;
+const isFirstSuccess = ({ record, isReleased }: Running, { status }: AttemptEnding): boolean =>
+  status === "stopped" && !isReleased && (record.history ?? record.scheduleUid) === undefined;
 
 /**
  * The fast path for the common case, a Job that succeeds at its first attempt. It writes plain

@@ -2,6 +2,7 @@ import { startWindowMs } from "@mesh/jobs/internal";
 import { summarizeError } from "@mesh/views";
 import { attemptNumber } from "../handlers/context.ts";
 import { type AttemptEnding, endOf } from "../jobs/transitions.ts";
+import { decodeValue } from "../model/encoder.ts";
 import { jobEvent } from "../model/events.ts";
 import type { EndedAttempt } from "../model/handler.ts";
 import { decodeInput } from "../model/input.ts";
@@ -66,7 +67,7 @@ export function callOnSucceeded(
   const definition = runtime.definitions?.definitionOf(record.work);
   if (definition?.onSucceeded === undefined) return undefined;
   return guarded(runtime, record, "onSucceeded", async () => {
-    const result = stored.result === undefined ? undefined : decodeOutcome(stored.result).value;
+    const result = decodeValue(decodeOutcome(stored.result));
     await definition.onSucceeded?.({ ...describe(record), result });
   });
 }

@@ -141,7 +141,7 @@ export function adapterContract(name: string, make: () => Promise<StoreUnderTest
       await scheduler.enqueue({ work: "a", backoffLimit: 1 });
       await succeeded.opened;
       await scheduler.stop({ drainSeconds: 20 });
-      expect(calls).toEqual([1, "onError", 2, [2, { at: "1970-01-01T00:00:00.000Z" }]]);
+      expect(calls).toEqual([1, "onError", 2, [2, { at: new Date(0) }]]);
     });
 
     it("a handler that returns after its deadline gets onError, and no onSucceeded", async () => {

@@ -51,27 +51,29 @@ export function handlerContract(name: string, make: Make): void {
       ).rejects.toThrow("input.user.age");
       expect(await run({ ...bad, backoffLimit: 3 })).toMatchObject({
         status: "failed",
-        attempts: 1,
+        attempts: 4,
         message: expect.stringContaining("input.user.age"),
       });
     });
 
-    it("types and stores the result of a definition, but not that of a function", async () => {
+    it("types and stores the result of a definition and of a function", async () => {
       const work = {
         a: defineWork({
           input: z.string().transform(Number),
           handler: async ({ input, snooze }) =>
             input < 0 ? snooze({ seconds: 1 }) : { input, at: new Date(0), text: "\0\n-" },
         }),
-        plain: () => "ignored",
+        plain: () => "kept",
       };
-      const { store, run } = await setUp(work);
+      const { store } = await setUp(work);
       const typed = createScheduler<typeof work>({ store });
       onTestFinished(() => typed.stop());
       const { result } = await typed.waitFor((await typed.enqueue({ work: "a", input: "1" })).id);
-      expectTypeOf(result).toEqualTypeOf<{ input: number; at: string; text: string } | undefined>();
-      expect(result).toEqual({ input: 1, at: "1970-01-01T00:00:00.000Z", text: "\0\n-" });
-      expect(await run({ work: "plain" })).not.toHaveProperty("result");
+      expectTypeOf(result).toEqualTypeOf<{ input: number; at: Date; text: string } | undefined>();
+      expect(result).toEqual({ input: 1, at: new Date(0), text: "\0\n-" });
+      const plain = await typed.waitFor((await typed.enqueue({ work: "plain" })).id);
+      expectTypeOf(plain.result).toEqualTypeOf<string | undefined>();
+      expect(plain.result).toBe("kept");
       // @ts-expect-error enqueue takes the input of the schema, not its output
       () => typed.enqueue({ work: "a", input: 1 });
     });
@@ -84,7 +86,7 @@ export function handlerContract(name: string, make: Make): void {
         a: { handler: produce },
         b: ({ step }) => step("s", produce),
       });
-      for (const text of ["BigInt", "Map", "256"]) {
+      for (const text of ["bigint", "Map", "256"]) {
         expect(await run({ backoffLimit: 3 })).toMatchObject({
           status: "succeeded",
           resultError: expect.stringContaining(text),

@@ -47,6 +47,8 @@ export function jobOptionsContract(name: string, make: MakeStore): void {
   describe(`the context on ${name}`, () => contexts(make));
   describe(`delaySeconds and promote on ${name}`, () => promoting(make));
   describe(`retention by outcome on ${name}`, () => retaining(make));
+  describe(`keepDays of several processes on ${name}`, () => sharing(make));
+  describe(`rerun on ${name}`, () => rerunning(make));
   describe(`delete on ${name}`, () => deleting(make));
   describe(`keys and ids on ${name}`, () => finding(make));
   describe(`onFailed on ${name}`, () => hooks(make));
@@ -90,7 +92,7 @@ function contexts(make: MakeStore): void {
     expect(inputs).toEqual(Array(4).fill(expected));
   });
 
-  it.each([new Date(Number.NaN), Buffer.from("a"), new Map()])("refuses %o", async (value) => {
+  it.each([new Date(Number.NaN), new Set(), new Map()])("refuses %o", async (value) => {
     const { scheduler } = worldOf(make, {});
     const input = { at: new Date(), value };
     await expect(scheduler.enqueue({ work: "w", input })).rejects.toThrow("/input/value");
@@ -210,6 +212,90 @@ function retaining(make: MakeStore): void {
   });
 }
 
+function sharing(make: MakeStore): void {
+  const DAY = 86_400;
+
+  it.each(["service", "script"] as const)(
+    "a script without it deletes nothing that a service keeps, if the %s ran the Job",
+    async (runner) => {
+      const work = { w() {} };
+      const {
+        scheduler: service,
+        connect,
+        clock,
+      } = worldOf(make, work, { keepDays: { jobs: 365 } });
+      await service.runDue();
+      await service.enqueue({ work: "w", id: "a" });
+      await (runner === "service" ? service : connect(work)).runDue();
+      for (const [days, isKept] of [
+        [30, true],
+        [300, true],
+        [40, false],
+      ] as const) {
+        clock.now += days * DAY * 1000;
+        await connect(work).runDue();
+        expect((await service.job("a")) !== undefined).toBe(isKept);
+      }
+    },
+  );
+
+  it("a script without it keeps the history of schedules", async () => {
+    const work = { w() {} };
+    const { scheduler, connect, clock, pass } = worldOf(make, work, { keepDays: { ledger: 400 } });
+    await scheduler.apply({ name: "s", everySeconds: 100 * DAY, jobTemplate: { work: "w" } });
+    await pass(100 * DAY);
+    const before = (await scheduler.runs({ schedule: "s" })).length;
+    clock.now += 100 * DAY * 1000;
+    await connect(work).runDue();
+    expect(before).toBeGreaterThan(0);
+    expect(await scheduler.runs({ schedule: "s" })).toHaveLength(before + 1);
+  });
+
+  it("a process that sets one outcome does not shorten the others", async () => {
+    const work = { w() {} };
+    const { scheduler, connect, clock, pass } = worldOf(make, work, { keepDays: { jobs: 365 } });
+    await scheduler.enqueue({ work: "w", id: "a" });
+    await pass(0);
+    clock.now += 30 * DAY * 1000;
+    await connect(work, { keepDays: { failed: 1 } }).runDue();
+    expect(await scheduler.job("a")).toBeDefined();
+    await connect(work, { keepDays: { jobs: 7 } }).runDue();
+    expect(await scheduler.job("a")).toBeUndefined();
+  });
+}
+
+function rerunning(make: MakeStore): void {
+  const release = (defaults: object) => ({ w: defineWork({ defaults, handler: fail }) });
+
+  it.each<[string, object, object, object]>([
+    ["changed defaults", { backoffLimit: 1, priority: 1 }, {}, { attempts: 4, priority: 9 }],
+    ["new defaults", {}, {}, { attempts: 4, priority: 9 }],
+    ["given fields", { backoffLimit: 1 }, { backoffLimit: 0, priority: 0 }, { attempts: 1 }],
+    ["a field that equals its default", { backoffLimit: 1 }, { backoffLimit: 1 }, { attempts: 2 }],
+  ])(
+    "takes only what its caller never gave from the present: %s",
+    async (_, old, given, wanted) => {
+      const { scheduler, connect, pass } = worldOf(make, release(old));
+      let { id } = await scheduler.enqueue({ work: "w", ...given });
+      await pass(0);
+      const deployed = connect(release({ backoffLimit: 3, priority: 9 }));
+      for (const _rerun of [1, 2]) {
+        id = await deployed.rerun(id);
+        await deployed.runDue();
+        expect(await deployed.job(id)).toMatchObject(wanted);
+      }
+    },
+  );
+
+  it("keeps a priority that reschedule has set", async () => {
+    const { scheduler, pass } = worldOf(make, release({ priority: 1 }));
+    const { id } = await scheduler.enqueue({ work: "w" });
+    await scheduler.reschedule(id, { priority: 5 });
+    await pass(0);
+    expect(await scheduler.job(await scheduler.rerun(id))).toMatchObject({ priority: 5 });
+  });
+}
+
 function deleting(make: MakeStore): void {
   it("deletes only finished Jobs, with their steps, and frees their ids", async () => {
     let steps = 0;
@@ -280,12 +366,32 @@ function finding(make: MakeStore): void {
     expect(await scheduler.cancelMany({ unique: "k" })).toEqual({ count: 2 });
   });
 
-  it("warns when an id belongs to a Job of another handler", async () => {
-    const { scheduler, events } = worldOf(make, {});
+  it("refuses an id that a Job of another handler has, and stores nothing of its list", async () => {
+    const { scheduler, ids } = worldOf(make, {});
     await scheduler.enqueueMany(["a", "a"].map((work) => ({ work, id: "x" })));
-    expect(events).toEqual([]);
-    expect(await scheduler.enqueue({ work: "b", id: "x" })).toMatchObject({ work: "a" });
-    expect(events).toMatchObject([{ type: "job.problem", jobId: "x" }]);
+    const conflict = { code: "conflict", message: expect.stringContaining("is a Job of a") };
+    const taken = { work: "b", id: "x" };
+    for (const more of [{}, { unique: "k" }, { after: ["x"] }]) {
+      await expect(scheduler.enqueue({ ...taken, ...more })).rejects.toMatchObject(conflict);
+      for (const list of [
+        [{ work: "b", ...more }, taken],
+        ["a", "b"].map((work) => ({ work, id: "y", ...more })),
+      ])
+        await expect(scheduler.enqueueMany(list)).rejects.toMatchObject(conflict);
+    }
+    expect(await ids()).toEqual(["x"]);
+    const together = [taken, { work: "b", id: "z" }].map((job) => scheduler.enqueue(job));
+    const settled = await Promise.allSettled(together);
+    expect(settled.map(({ status }) => status)).toEqual(["rejected", "fulfilled"]);
+  });
+
+  it("gives another handler the id of a Job that has expired", async () => {
+    const { scheduler, pass, clock } = worldOf(make, { a() {} });
+    await scheduler.enqueue({ work: "a", id: "x" });
+    await pass(0);
+    clock.now += 8 * 86_400_000;
+    const [job] = await scheduler.enqueueMany([{ work: "b", id: "x" }, { work: "b" }]);
+    expect(job).toMatchObject({ work: "b", isNew: true });
   });
 }
 

@@ -68,8 +68,8 @@ export function releasedStepsContract(released: ReleasedStore): void {
     await runAt("11:40");
     await runAt("12:30");
     expect(await outcomes(...ids)).toEqual([
-      [990, null],
-      ["cancel by release", hasRequests ? { by: "SQL" } : null],
+      [990, undefined],
+      ["cancel by release", hasRequests ? { by: "SQL" } : undefined],
       "pending",
     ]);
     await scheduler.send("undecided", "close", "closed");

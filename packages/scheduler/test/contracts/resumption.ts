@@ -465,7 +465,7 @@ function messages(storeAt: StoreAt): void {
     await run(3);
     expect(await send(4.5, "item", 2)).toEqual({ isNew: true });
     await run(5);
-    expect((await run(7))?.result).toEqual([null, 1, 2]);
+    expect((await run(7))?.result).toEqual([undefined, 1, 2]);
   });
 }
 

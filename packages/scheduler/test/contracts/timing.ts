@@ -212,6 +212,18 @@ function deadlines(storeAt: StoreAt): void {
     await expectStart(70);
   });
 
+  it("cannot be passed by a Job that has run", async () => {
+    const { scheduler, runAt, expectStart } = worldOf(storeAt, () => limited(60));
+    await scheduler.enqueue({ ...RETRIED, activeDeadlineSeconds: 100 });
+    await runAt(0);
+    await expect(scheduler.reschedule("j", { delaySeconds: 100 })).rejects.toMatchObject({
+      code: "conflict",
+      message: expect.stringContaining("deadline"),
+    });
+    await scheduler.reschedule("j", { delaySeconds: 99 });
+    await expectStart(99);
+  });
+
   it("keeps its length over retries of the failed Job", async () => {
     const { scheduler, runAt, expectStart, deadline } = worldOf(storeAt, () => limited(1));
     await scheduler.enqueue({ ...JOB, activeDeadlineSeconds: 5 });

@@ -265,12 +265,27 @@ function failures(storeAt: StoreAt): void {
     expect((await run(60))?.result).toMatchObject([{ result: "bad" }]);
   });
 
-  it("include one whose result could not be stored", async () => {
-    const { run } = await worldOf(storeAt, ({ children }) =>
-      children("parts", [part(300_000)], { onFailure: "Continue" }),
-    );
-    const error = { message: expect.stringContaining("its result was not stored") };
-    expect((await run())?.result).toMatchObject([{ status: "failed", error }]);
+  describe.each([
+    ["at most 256 are allowed", [part(300_000)]],
+    ["more than 16 MiB in all", Array(68).fill(part(250_000))],
+  ])("whose results were not stored (%s)", (why, jobs) => {
+    it("do not fail a parent that reads none", async () => {
+      const { run } = await worldOf(storeAt, async ({ children }) => {
+        return (await children("parts", jobs)).filter(({ status }) => status === "succeeded")
+          .length;
+      });
+      expect((await run())?.result).toBe(jobs.length);
+    });
+
+    it("fail the parent that reads one", async () => {
+      const { run } = await worldOf(storeAt, async ({ children }) => {
+        return (await children("parts", jobs))[0]?.result;
+      });
+      expect(await run()).toMatchObject({
+        status: "failed",
+        message: expect.stringContaining(why),
+      });
+    });
   });
 
   it.each(["cancel", "deadline"])("are cancelled to any depth by a parent's %s", async (end) => {
@@ -322,7 +337,6 @@ function refusals(storeAt: StoreAt): void {
   it.each([
     ["at most 10000 Jobs, found 10001", Array(10_001).fill(part("a"))],
     ["at most 32 levels", [{ work: "parent" }]],
-    ["17 MiB, at most 16 MiB", Array(68).fill(part(250_000))],
   ])("states the limit: %s", async (limit, jobs) => {
     const { run, events } = await worldOf(storeAt, ({ children }) => children("parts", jobs));
     expect((await run())?.message).toContain(limit);

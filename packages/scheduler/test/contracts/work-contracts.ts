@@ -110,21 +110,34 @@ export function workContracts(name: string, storeAt: StoreAt): void {
       expect(await web.send("m", "anything", 1)).toEqual({ isNew: true });
     });
 
-    it("discards invalid messages from a process without it, and goes on waiting", async () => {
-      const { bare, worker, problems } = worldOf(async ({ receive }) => ({
-        cents: (await receive("approval", DAY))?.by.length,
-      }));
+    const approve = async ({ receive, step }: Context) => {
+      const approval = await receive("approval", DAY).catch(() => undefined);
+      return { cents: await step("pay", () => approval?.by.length ?? 0) };
+    };
+
+    it("retries a Job whose message is invalid, even if it catches, and keeps the message", async () => {
+      const { bare, worker } = worldOf(approve);
       await worker.enqueue(JOB);
-      for (const value of [null, { by: 1 }]) await bare.send("r", "approval", value);
+      for (const value of [{ by: 1 }, { by: "ada" }]) await bare.send("r", "approval", value);
       await worker.runDue();
-      expect(await bare.job("r")).toMatchObject({ status: "pending" });
-      for (const value of [7, { by: "ada" }]) await bare.send("r", "approval", value);
+      const job = await bare.job("r");
+      expect(job).toMatchObject({ status: "failed", attempts: 3, unreadMessages: [{}, {}] });
+      expect(job?.message).toMatch(/message\.by.*discardMessage: "approval"/s);
+      expect(job?.steps ?? []).toEqual([]);
+    });
+
+    it("discards a message only when a retry asks for that", async () => {
+      const { bare, worker } = worldOf(approve);
+      await worker.enqueue(JOB);
+      for (const value of [{ by: 1 }, { by: "ada" }]) await bare.send("r", "approval", value);
+      expect(await bare.retry("r", { discardMessage: "approval" })).toBe(false);
+      await worker.runDue();
+      await expect(bare.retry("r", { discardMessage: "other" })).rejects.toThrow("no unread");
+      expect(await bare.retry("r", { discardMessage: "approval" })).toBe(true);
       await worker.runDue();
       const job = await bare.job("r");
       expect(job?.result).toEqual({ cents: 3 });
       expect(JSON.stringify(job?.steps)).not.toContain("discarded");
-      expect(problems()).toHaveLength(3);
-      expect(problems()[1]?.message).toContain("message.by");
     });
 
     it("keeps a message while its schema cannot answer", async () => {

@@ -1,6 +1,9 @@
 import { inspect } from "node:util";
-import { serialize } from "node:v8";
 import { describe, expect, it } from "vitest";
+import { createScheduler, type HandlerContext } from "../../src/index.ts";
+import { createTestScheduler } from "../../src/testing.ts";
+import { intercept } from "../support/intercept.ts";
+import { memoryStore } from "../support/internal-stores.ts";
 import { schedulerOf } from "../support/one-handler.ts";
 
 const DAY = { timeoutSeconds: 86_400 };
@@ -13,32 +16,19 @@ describe.each<[string, () => object, string]>([
   ["ReadableStream", () => new ReadableStream(), "getReader"],
   ["RegExp", () => /a/, "test"],
 ])("a step that returns a %s", (type, make, field) => {
-  it("succeeds with a warning if the handler only passes it on", async () => {
-    const { test, run, warnings } = schedulerOf(({ step }) => step("ping", make));
-    const { id, status, result } = await run();
-    expect([status, result, warnings()]).toEqual([
-      "succeeded",
-      JSON.parse(JSON.stringify(make())),
-      ["valueNotStored"],
-    ]);
-    expect((await test.job(id))?.logs).toMatchObject([{ text: expect.stringContaining(type) }]);
+  it("succeeds if the handler does not use it, or only prints it", async () => {
+    const { run, warnings } = schedulerOf(async ({ step }) => {
+      const [one] = await step("ping", () => Promise.all([make()]));
+      return [inspect(one), JSON.stringify(one), structuredClone(one)];
+    });
+    expect([(await run()).result, warnings()]).toEqual([[expect.any(String), "{}", {}], []]);
   });
 
-  it("can be copied, serialized and passed to another Job", async () => {
+  it("cannot pass it on as data", async () => {
     const { run } = schedulerOf(async ({ step, enqueue, input }) => {
-      if (input) return undefined;
-      const answer = await step("get", () => ({ data: { id: 7 }, lost: make() }));
-      await enqueue({ work: "a", input: answer });
-      // Libraries probe an object for its kind before they copy it.
-      const probes = ["length", "_isBuffer", "$$typeof", "toBSON"].map(
-        (key) => Object(answer.lost)[key],
-      );
-      for (const key of Reflect.ownKeys(answer.lost)) Object.freeze(Object(answer.lost)[key]);
-      if (Symbol.iterator in answer.lost) throw new Error("a serializer would iterate it");
-      const texts = [serialize(answer), inspect(answer), `${answer.lost}`, { ...answer.lost }];
-      return [structuredClone(answer), probes.filter(Boolean), texts.length];
+      if (!input) await enqueue({ work: "a", input: await step("get", () => ({ lost: make() })) });
     });
-    expect((await run()).result).toEqual([{ data: { id: 7 }, lost: {} }, [], 4]);
+    expect((await run()).message).toContain(`/input/lost: is not JSON (${type})`);
   });
 
   it.each([false, true])("fails the Job that reads it (after a wait: %s)", async (waits) => {
@@ -61,52 +51,82 @@ it.each([new ArrayBuffer(8), new Headers(), [1].values()])(
   },
 );
 
-it("a typed array keeps its JSON form, with a warning", async () => {
-  const { run, warnings } = schedulerOf(async ({ step }) => {
-    const json = Object(await step("embed", () => new Float32Array([0.5, 2])));
-    return [structuredClone(json), Object.values(json), [...new Float32Array(json)]];
-  });
-  expect([(await run()).result, warnings()]).toEqual([
-    [{ 0: 0.5, 1: 2 }, [0.5, 2], [0.5, 2]],
-    ["valueNotStored"],
-  ]);
-});
-
-it("an error in a result is reported, and its own fields stay readable", async () => {
-  const { run, warnings } = schedulerOf(async ({ step }) => {
+it("an error in a step's result keeps its own fields, and its message cannot be read", async () => {
+  const { run } = schedulerOf(async ({ step, input }) => {
     const error = await step("a", () => Object.assign(new Error("no"), { code: 5 }));
-    return [error.code, error.message];
+    return Reflect.get(error, `${input}`);
   });
-  expect([(await run()).result, warnings()]).toEqual([[5, null], ["valueNotStored"]]);
+  expect((await run("code")).result).toBe(5);
+  expect((await run("message")).message).toContain("JSON cannot hold the Error: use its message");
 });
 
-it("an instance that has only private fields is reported", async () => {
+it("a getter of private fields in a step's result cannot be read", async () => {
   class Money {
     #cents = 5;
-    format() {
-      return `${this.#cents}`;
+    get cents() {
+      return this.#cents;
     }
   }
-  const { run, warnings } = schedulerOf(({ step }) => step("a", () => new Money()));
-  expect([(await run()).result, warnings()]).toEqual([{}, ["valueNotStored"]]);
+  const { run } = schedulerOf(async ({ step }) => (await step("a", () => new Money())).cents);
+  expect((await run()).message).toContain("instance with only private fields");
 });
 
-it("what JSON keeps is not reported", async () => {
-  class Row {}
-  const value = [new Date(0), new URL("https://a.example"), Buffer.from("a"), new Row(), {}];
-  const { run, warnings } = schedulerOf(({ step }) => step("a", () => value));
-  expect([(await run()).result, warnings()]).toEqual([JSON.parse(JSON.stringify(value)), []]);
-});
-
-it("a message, the progress and the result of a Job are reported too", async () => {
-  const { test, warnings } = schedulerOf(({ progress }) => {
-    progress({ bytes: new ArrayBuffer(1) });
-    return new Response("a");
+it("a function in a step's result cannot be called, and one in an instance is a method", async () => {
+  class Rows {
+    rowCount = 1;
+    parsers = { int: Number };
+  }
+  const { run } = schedulerOf(async ({ step, input }) => {
+    const { rows, undo } = await step("a", () => ({ rows: new Rows(), undo() {} }));
+    return input ? Object(undo)() : rows;
   });
-  const { id } = await test.enqueue({ work: "a" });
-  await test.send(id, "file", new ArrayBuffer(1));
-  expect([(await test.waitFor(id)).result, warnings()]).toEqual([
-    {},
-    Array(3).fill("valueNotStored"),
-  ]);
+  expect((await run()).result).toEqual({ rowCount: 1, parsers: {} });
+  expect((await run(true)).message).toContain("the function at undo");
+});
+
+it("a plain function's result that cannot be stored is an error for its reader only", async () => {
+  const test = createTestScheduler({ now: 0, work: { ping: () => new Response("a") } });
+  const job = await test.waitFor((await test.enqueue({ work: "ping" })).id);
+  expect(job).toMatchObject({
+    status: "succeeded",
+    resultError: expect.stringContaining("Response"),
+  });
+  expect(test.events.filter(({ type }) => /problem|warning/.test(type))).toEqual([]);
+});
+
+it("progress that cannot be stored is reported, and does not fail the Job", async () => {
+  const { run, warnings } = schedulerOf(({ progress }) => progress({ percent: Number.NaN }));
+  expect([(await run()).status, warnings()]).toEqual(["succeeded", ["valueNotStored"]]);
+});
+
+it("an entry that format 8 wrote reads as it did", async () => {
+  const value = { at: "2026-01-01T00:00:00.000Z", vector: { 0: 2 }, response: {}, error: {} };
+  const losses = [
+    { path: ["vector"], type: "Float32Array" },
+    { path: ["response"], type: "Response" },
+    { path: ["error"], type: "Error", isUsable: true },
+  ];
+  const store = memoryStore(() => 0);
+  const entry = {
+    kind: "step",
+    name: "a",
+    value: JSON.stringify({ value, losses }),
+    at: 0,
+  } as const;
+  const jobData = { read: async () => [entry] };
+  const seen: unknown[] = [];
+  const a = async ({ step }: HandlerContext) => {
+    const { at, vector, response, error } = Object(await step("a", () => {}));
+    seen.push(at, [...new Float32Array(vector)], error.message);
+    return response.ok;
+  };
+  const scheduler = createScheduler({
+    store: intercept(store, { jobData }),
+    work: { a },
+    onEvent() {},
+  });
+  const { id } = await scheduler.enqueue({ work: "a" });
+  await scheduler.runDue();
+  expect(seen).toEqual([value.at, [2], undefined]);
+  expect((await scheduler.job(id))?.message).toContain("the Response at response");
 });

@@ -35,12 +35,15 @@ it.each<[string, JobHandlers[string]]>([
   expect(job).toMatchObject({ status: "failed", message: advice, attempts: 1 });
 });
 
-it.each<[string, (context: HandlerContext) => unknown]>([
-  ["a step", async ({ step }) => void (await step("post", handler))],
-  ["a part of the result", () => ({ responses: [handler()] })],
-])("an Observable in %s gives the warning", async (_, handler) => {
-  const { job, warnings } = await run({ handler });
-  expect([job?.status, job?.resultError, warnings]).toEqual(["succeeded", undefined, [advice]]);
+it("an Observable in a step's result fails the Job", async () => {
+  const inStep = async ({ step }: HandlerContext) => void (await step("post", handler));
+  const { job } = await run({ handler: inStep });
+  expect(job).toMatchObject({ status: "failed", message: advice, attempts: 1 });
+});
+
+it("an Observable in a part of the result is its error", async () => {
+  const { job } = await run({ handler: () => ({ responses: [handler()] }) });
+  expect(job).toMatchObject({ status: "succeeded", resultError: advice });
 });
 
 it("an entity with a method named subscribe is stored", async () => {

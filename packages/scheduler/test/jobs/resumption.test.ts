@@ -72,7 +72,7 @@ it("an async step can contain a wait, with work before and after it", async () =
       }),
     ]),
   );
-  expect([(await run()).result, warnings()]).toEqual([[null, 1], []]);
+  expect([(await run()).result, warnings()]).toEqual([[undefined, 1], []]);
 });
 
 it("a wait that is made after a caught suspension is no unhandled rejection", async () => {

@@ -54,7 +54,7 @@ describe.skipIf(isBun).concurrent("after ten seconds", () => {
     const { run } = schedulerOf(({ step, receive }) =>
       Promise.all([step("charge", () => connection.then(() => ++charges)), receive("a", DAY)]),
     );
-    expect([(await run()).result, charges]).toEqual([[1, null], 1]);
+    expect([(await run()).result, charges]).toEqual([[1, undefined], 1]);
   });
 
   it("a step that began unwatched and fails beside the first wait runs once", async () => {
@@ -65,7 +65,7 @@ describe.skipIf(isBun).concurrent("after ten seconds", () => {
       await setTimeout(20);
       return Promise.all([charge, receive("a", DAY)]);
     });
-    expect([(await run()).result, charges]).toEqual([["declined", null], 1]);
+    expect([(await run()).result, charges]).toEqual([["declined", undefined], 1]);
   });
 
   it("an interrupted Job goes on without a step that a deploy has removed", async () => {

@@ -132,7 +132,7 @@ describe.skipIf(isBun)("a first wait", () => {
       });
       return Promise.all([charge, setTimeout(50).then(() => receive("answer", DAY))]);
     });
-    expect([(await run()).result, charges]).toEqual([[1, null], 1]);
+    expect([(await run()).result, charges]).toEqual([[1, undefined], 1]);
   });
 
   it("after the allowance is resumed by any process, ahead of later Jobs", async () => {
@@ -246,7 +246,7 @@ describe.skipIf(isBun).each(WATCHED_OR_NOT)("%s", (_, schedulerOf) => {
     const { run } = await schedulerOf(({ step, receive }) =>
       Promise.all([step("card", charge).catch(String), receive("answer", DAY)]),
     );
-    expect((await run()).result).toEqual(["Error: 1", null]);
+    expect((await run()).result).toEqual(["Error: 1", undefined]);
   });
 
   it("a first wait with a timeout of 0 gets its message", async () => {

@@ -165,14 +165,13 @@ describe("options", () => {
 
 describe("input", () => {
   it.each<[RegExp, unknown]>([
-    [/value is an invalid Date/, new Date(Number.NaN)],
-    [/of Map\s+help: .*fromEntries/, new Map()],
-    [/of Set\s+help: .*\.\.\.value/, new Set()],
-    [/BigInt\s+help: .*toString/, 1n],
-    [/of Buffer\s+help: .*base64/, Buffer.from("a")],
-    [/of WeakRef\s+help/, new WeakRef({})],
-    [/a function\s+help/, () => 1],
-    [/NaN\s+help: .*finite/, Number.NaN],
+    [/invalid Date\)\s+help/, new Date(Number.NaN)],
+    [/Map\)\s+help: .*fromEntries/, new Map()],
+    [/Set\)\s+help: .*array/, new Set()],
+    [/bigint\)\s+help: .*string/, 1n],
+    [/WeakRef\)\s+help/, new WeakRef({})],
+    [/function\)\s+help/, () => 1],
+    [/NaN\)\s+help: .*finite/, Number.NaN],
   ])("a value that JSON cannot represent is named: %s", async (message, value) => {
     await expect(fresh().enqueue({ work: "report", input: { value } })).rejects.toThrow(message);
   });

@@ -66,9 +66,9 @@ describe("invalid input is refused at once, with the fix", () => {
     [{ work: "report", id: "nightly-202610130200" }, /could belong to a schedule's run/],
     [{ work: "report", startAt: new Date("soon") }, /startAt must be a Date/],
     [{ work: "report", id: "big", input: big }, /input of big has 274 KiB, at most 256 are/],
-    [{ work: "report", input: cyclic }, /contain themselves/],
-    [{ work: "report", input: { sum: 1n } }, /\/input\/sum: must be plain data that JSON can/],
-    [{ work: "report", input: new Map() }, /\/input: must be plain data/],
+    [{ work: "report", input: cyclic }, /contains itself/],
+    [{ work: "report", input: { sum: 1n } }, /\/input\/sum: is not JSON/],
+    [{ work: "report", input: new Map() }, /\/input: is not JSON/],
   ])("a Job %#", async (job, message) => {
     const test = fresh();
     await expect(test.enqueue(job as never)).rejects.toThrow(message);

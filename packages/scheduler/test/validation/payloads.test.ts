@@ -47,14 +47,14 @@ describe("an input", () => {
   it.each<[string, unknown, unknown]>([
     ["an instance", new ContactAdded(), contact],
     ["nested instances", { events: [new ContactAdded()] }, { events: [contact] }],
-    ["undefined in a list", ["a", undefined], ["a", null]],
-    ["a list with holes", Array(2), [null, null]],
+    ["undefined in a list", ["a", undefined], ["a", undefined]],
+    ["a list with holes", Array(2), [undefined, undefined]],
     ["toJSON", { url: new URL("http://localhost/a") }, { url: "http://localhost/a" }],
-    ["a toJSON without a value", { a: { toJSON() {} }, b: [{ toJSON() {} }] }, { b: [null] }],
+    ["a toJSON without a value", { a: { toJSON() {} }, b: [{ toJSON() {} }] }, { b: [undefined] }],
     ["a getter", Object.defineProperty({}, "a", { get: () => AT, enumerable: true }), { a: AT }],
     ["a hidden symbol", Object.defineProperty({ a: 1 }, Symbol(), { value: 2 }), { a: 1 }],
     ["a boxed string", [Object("a")], ["a"]],
-  ])("with %s arrives as JSON keeps it, with its Dates", async (_, input, expected) => {
+  ])("with %s arrives with its data", async (_, input, expected) => {
     const { test, inputs } = open();
     await test.enqueue({ work: "note", input });
     await test.apply({ name: "a", schedule: "1 * * * *", jobTemplate: { work: "note", input } });
@@ -66,7 +66,6 @@ describe("an input", () => {
     ["a Map", new Map([[1, 2]])],
     ["a Map with a field", Object.assign(new Map([[1, 2]]), { name: "a" })],
     ["a Set", new Set([1])],
-    ["a Buffer", Buffer.from("a")],
     ["an Error", new Error("a")],
     ["a RegExp", /a/],
     ["a promise", Promise.resolve(1)],
@@ -82,7 +81,7 @@ describe("an input", () => {
 
   it("with an instance that contains itself is refused with its path", async () => {
     await expect(open().test.enqueue({ work: "note", input: new Post() })).rejects.toThrow(
-      "/input/author/posts/0 contains itself",
+      "/input/author/posts/0: contains itself",
     );
   });
 
@@ -94,7 +93,7 @@ describe("an input", () => {
       },
     };
     await expect(open().test.enqueue({ work: "note", input })).rejects.toThrow(
-      "/input/total cannot be read: Error: not loaded",
+      "/input/total: cannot be read: Error: not loaded",
     );
   });
 
@@ -125,10 +124,10 @@ describe("an input", () => {
 it("children and messages take instances too, and a message names the path of a Map", async () => {
   const { test, inputs } = open();
   const { id } = await test.enqueue({ work: "parent" });
-  await expect(test.send(id, "event", { a: [new Map()] })).rejects.toThrow("array at a.0");
+  await expect(test.send(id, "event", { a: [new Map()] })).rejects.toThrow("a.0 is not JSON (Map)");
   await test.send(id, "event", [new ContactAdded(), undefined]);
-  expect((await test.waitFor(id)).result).toEqual([{ ...contact, at: AT.toJSON() }, null]);
-  expect(inputs).toEqual([[contact, null]]);
+  expect((await test.waitFor(id)).result).toEqual([contact, undefined]);
+  expect(inputs).toEqual([[contact, undefined]]);
 });
 
 it.each([1_000, 8 * 2 ** 20 + 1])("maxInputBytes cannot be %j", (maxInputBytes) => {

@@ -18,25 +18,31 @@ it.each([
   ["what toJSON returns", { toJSON: () => HUGE_TEXTS }],
   ["a typed array", new Uint8Array(1_000_000)],
 ])("an outcome that is huge by %s is refused unmeasured", (_, value) => {
-  expect(decodeOutcome(encodeOutcome(value, MAX)).error).toMatch(/^it has more than 2 KiB, at/);
+  expect(decodeOutcome(encodeOutcome(value, { maxBytes: MAX })).error).toMatch(
+    /^it has more than 2 KiB, at/,
+  );
 });
 
 it("serialization ends near the limit, and copies no large Buffer", () => {
   const toJSON = vi.fn(() => "x".repeat(100));
-  encodeOutcome(Array(1_000).fill({ toJSON }), MAX);
+  encodeOutcome(Array(1_000).fill({ toJSON }), { maxBytes: MAX });
   expect(toJSON.mock.calls.length).toBeLessThan(25);
   const buffer = Buffer.alloc(1_000_000);
   const copy = vi.spyOn(buffer, "toJSON");
   for (const value of [buffer, [buffer], { file: buffer }]) {
-    expect(decodeOutcome(encodeOutcome(value, MAX)).error).toMatch(/more than/);
+    expect(decodeOutcome(encodeOutcome(value, { maxBytes: MAX })).error).toMatch(/more than/);
   }
   expect(copy).not.toHaveBeenCalled();
 });
 
 it("an outcome of exactly the limit is stored, whatever JSON leaves out", () => {
   const value = { text: "x".repeat(MAX - 11), ["k".repeat(10 * MAX)]: undefined };
-  expect(decodeOutcome(encodeOutcome(value, MAX))).toEqual({ value: { text: value.text } });
-  expect(decodeOutcome(encodeOutcome([value], MAX)).error).toMatch(/^it has 2 KiB, at most 1/);
+  expect(decodeOutcome(encodeOutcome(value, { maxBytes: MAX }))).toEqual({
+    value: { text: value.text },
+  });
+  expect(decodeOutcome(encodeOutcome([value], { maxBytes: MAX })).error).toMatch(
+    /^it has 2 KiB, at most 1/,
+  );
 });
 
 it.each(HUGE)("an input that is huge by %s is refused unmeasured", async (_, input) => {

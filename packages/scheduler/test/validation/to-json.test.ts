@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { defineWork, type HandlerContext, type SchedulerEvent } from "../../src/index.ts";
+import { defineWork, type HandlerContext } from "../../src/index.ts";
 import { createTestScheduler } from "../../src/testing.ts";
 
 const AT = new Date("2026-12-17T12:00Z");
@@ -15,12 +15,10 @@ class Counter {
 
 function open() {
   const inputs: unknown[] = [];
-  const warnings: SchedulerEvent[] = [];
   const note = ({ input }: HandlerContext): void => void inputs.push(input);
   const validate = (value: unknown) => ({ value: inputs.push(value) && value });
   const work = {
     note,
-    other: note,
     typed: defineWork({
       input: { "~standard": { validate } },
       handler() {},
@@ -28,12 +26,7 @@ function open() {
     parent: ({ children }: HandlerContext) =>
       children("one", [{ work: "note", input: model({ ofChild: new Set([1]) }) }]),
   };
-  const onEvent = (event: SchedulerEvent): void => {
-    if (event.code === "valueNotStored") warnings.push(event);
-  };
-  const paths = (): readonly string[] =>
-    warnings.map(({ work, message = "" }) => `${work} ${/ at (\S+):/.exec(message)?.[1]}`);
-  return { inputs, warnings, paths, test: createTestScheduler({ now: AT, work, onEvent }) };
+  return { inputs, test: createTestScheduler({ now: AT, work }) };
 }
 
 describe("the result of toJSON", () => {
@@ -44,8 +37,6 @@ describe("the result of toJSON", () => {
     ["RegExp", /a/],
     ["Promise", Promise.resolve(1)],
     ["Error", new Error("a")],
-    ["Buffer", Buffer.from("a")],
-    ["Uint8Array", new Uint8Array(2)],
     ["instance with only private fields", new Counter()],
     ["function", () => 1],
     ["symbol", Symbol("a")],
@@ -53,71 +44,32 @@ describe("the result of toJSON", () => {
     ["Infinity", Number.POSITIVE_INFINITY],
     ["invalid Date", new Date(Number.NaN)],
     ["symbol key", { [Symbol("or")]: 1 }],
-    ["named field of the list", Object.assign([1], { total: 9 })],
+    ["named field of a list", Object.assign([1], { total: 9 })],
     ["Set", model(new Set([1]))],
-    // JSON calls no `toJSON` on the result of another.
-    ["Date", model(AT)],
-  ])("that loses the %s is stored as JSON keeps it, with a warning", async (type, lost) => {
-    const { test, inputs, warnings } = open();
+  ])("that has the %s is refused with its path", async (type, lost) => {
     const input = { order: model({ id: 1, lines: [{}, model({ lost })] }) };
-    await test.enqueue({ work: "note", input });
+    await expect(open().test.enqueue({ work: "note", input })).rejects.toThrow(
+      `/input/order/lines/1/lost: is not JSON (${type})`,
+    );
+  });
+
+  it("arrives with its Dates", async () => {
+    const { test, inputs } = open();
+    const amount = Object.assign(model("1.50"), { digits: new Set([1]) });
+    await test.enqueue({ work: "note", input: model({ at: AT, due: model(AT), amount }) });
     await test.runDue();
-    expect(inputs).toStrictEqual([JSON.parse(JSON.stringify(input))]);
-    expect(warnings).toMatchObject([{ type: "worker.warning", work: "note" }]);
-    expect(warnings[0]?.message).toContain(`the ${type} at input.order.lines.1.lost`);
-  });
-
-  it("gives no warning for data that JSON keeps, and its Dates arrive as strings", async () => {
-    const { test, inputs, warnings } = open();
-    const fields = {
-      at: AT,
-      url: new URL("http://localhost/a"),
-      amount: Object.assign(model("1.50"), { digits: new Set([1]) }),
-      instance: new (class {
-        id = 1;
-      })(),
-      empty: [{}, [], null, undefined, Object("a"), Object.create(null), model(undefined)],
-      absent: undefined,
-    };
-    await test.enqueue({ work: "note", input: model(fields) });
-    await test.runDue();
-    expect([inputs, warnings]).toStrictEqual([[JSON.parse(JSON.stringify(fields))], []]);
-  });
-
-  it("is accepted with an object that throws when it is inspected", async () => {
-    const strict = new Proxy(new Counter(), {
-      get(_, key) {
-        if (key !== "toJSON") throw new Error(`there is no ${String(key)}`);
-      },
-    });
-    const { isNew } = await open().test.enqueue({ work: "note", input: model({ strict }) });
-    expect(isNew).toBe(true);
-  });
-
-  it("warns once for each handler and path, whatever the index in a list", async () => {
-    const { test, paths } = open();
-    const input = Array(50).fill(model({ to: new Set(), cc: new Set() }));
-    for (const work of ["note", "note", "other"] as const) await test.enqueue({ work, input });
-    expect(paths()).toEqual([
-      "note input.0.to",
-      "note input.0.cc",
-      "other input.0.to",
-      "other input.0.cc",
-    ]);
+    expect(inputs).toStrictEqual([{ at: AT, due: AT, amount: "1.50" }]);
   });
 
   it("is checked in enqueueMany, children and templates", async () => {
-    const { test, paths } = open();
-    const jobWith = (field: string) =>
-      ({ work: "note", input: model({ [field]: new Map() }) }) as const;
-    const schedule = "1 * * * *";
-    await test.enqueueMany([{ work: "parent" }, jobWith("ofList")]);
-    await test.apply({ name: "a", schedule, jobTemplate: jobWith("applied") });
-    await test.sync([{ name: "b", schedule, jobTemplate: jobWith("synced") }], { owner: "shop" });
-    await test.runDue();
-    expect(paths()).toEqual(
-      ["ofList", "applied", "synced", "ofChild"].map((field) => `note input.${field}`),
-    );
+    const { test } = open();
+    const job = { work: "note", input: model({ to: new Map() }) } as const;
+    const schedule = { name: "a", schedule: "1 * * * *", jobTemplate: job };
+    await expect(test.enqueueMany([job])).rejects.toThrow("/input/to");
+    await expect(test.apply(schedule)).rejects.toThrow("/input/to");
+    await expect(test.sync([schedule], { owner: "shop" })).rejects.toThrow("/input/to");
+    const { message } = await test.waitFor((await test.enqueue({ work: "parent" })).id);
+    expect(message).toContain("/input/ofChild");
   });
 
   it("is computed once, and a schema gets what is stored", async () => {

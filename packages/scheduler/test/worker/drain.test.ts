@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { expect, it } from "vitest";
-import type { JobContext, SchedulerEvent } from "../../src/index.ts";
+import { describe, expect, it } from "vitest";
+import type { HandlerContext, JobContext, SchedulerEvent } from "../../src/index.ts";
 import { intercept } from "../support/intercept.ts";
 import { memoryStore } from "../support/internal-stores.ts";
 import { gate, started } from "../support/started.ts";
@@ -65,6 +65,50 @@ it.each([
   // Test runners pass `done` to a hook that declares a parameter.
   expect(scheduler.stop).toHaveLength(0);
   expect(await scheduler.job("a")).toMatchObject({ status: "pending", attempts: 0 });
+});
+
+describe("a handler with steps is handed over at its next step", () => {
+  type Step = (name: string, seconds: number) => Promise<unknown>;
+  const inTurn = async (step: Step) => {
+    for (const name of ["a", "b", "c"]) await step(name, 20);
+  };
+
+  it.each<[string, (step: Step, context: HandlerContext) => Promise<unknown>]>([
+    ["in turn", inTurn],
+    ["in parallel", (step) => Promise.all([step("a", 20), step("b", 5).then(() => step("c", 60))])],
+    ["that catches everything", (step) => inTurn((...call) => step(...call).catch(() => {}))],
+    [
+      "with a step inside a step",
+      async (step, context) => {
+        await context.step("outer", () => step("a", 10).then(() => step("b", 10)));
+        await step("c", 60);
+      },
+    ],
+  ])("%s", async (_, body) => {
+    const calls: string[] = [];
+    const release = (version: string) => ({
+      w: (context: HandlerContext) =>
+        body(
+          (name, seconds) =>
+            context.step(name, async () => {
+              calls.push(`${name} ${version}`);
+              await sleep(seconds * 1000, undefined, { signal: context.signal });
+            }),
+          context,
+        ),
+    });
+    const old = await started(release("old"));
+    await old.scheduler.enqueue({ work: "w", id: "j" });
+    await waitUntil(() => calls.length > 0, "the first step");
+    const next = await started(release("new"), { store: old.store });
+    const since = Date.now();
+    await old.scheduler.stop();
+    expect(Date.now() - since).toBeLessThan(22_000);
+    await sleep(90_000);
+    expect(await next.scheduler.job("j")).toMatchObject({ status: "succeeded", attempts: 1 });
+    expect(calls.map((call) => call[0]).sort()).toEqual(["a", "b", "c"]);
+    expect(calls.at(-1)).toBe("c new");
+  });
 });
 
 it("a Job can be cancelled during a drain", async () => {

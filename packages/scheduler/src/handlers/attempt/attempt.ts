@@ -15,6 +15,13 @@ export interface AttemptHandle {
   /** The worker's attempt. The worker replaces `record` when the Job changes. */
   readonly attempt: { readonly record: JobRecord };
   readonly signal: () => AbortSignal;
+  /** Absent for an attempt that no worker runs. */
+  readonly drain?: {
+    /** Whether the worker is stopping, and lets its running attempts end. */
+    hasBegun(): boolean;
+    /** Aborts the attempt as a stop does, so that another worker continues the Job. */
+    interrupt(): void;
+  };
   /** Present once the handler has called a function of its context. */
   readonly tools?: { logOnce(text: string): void } | undefined;
   /** Ends the attempt without waiting for its handler. `runHandler` sets it. */
@@ -32,6 +39,16 @@ export interface AttemptHandle {
 export const SNOOZE: unknown = /* @__PURE__ */ Object.assign(new Error("the Job is snoozed"), {
   code: "snoozed",
 });
+
+const FATAL = /* @__PURE__ */ new WeakSet<object>();
+
+/** Marks a call's error so that it fails the attempt, even if the handler catches it. */
+export function fatal<E extends Error>(error: E): E {
+  FATAL.add(error);
+  return error;
+}
+
+export const isFatal = (error: unknown): boolean => FATAL.has(error as object);
 
 /** The error for a write by an attempt that has lost its lease, was cancelled or timed out. */
 export function leaseLost(what: string): Error {

@@ -3,30 +3,49 @@
 
 import { quote } from "@mesh/input";
 import { PermanentError, typeError } from "../../model/errors.ts";
+import { jobEvent } from "../../model/events.ts";
 import type { WorkDefinition } from "../../model/handler.ts";
 import { headlineOf } from "../../model/thrown.ts";
+import { encodeOutcome, errorOf, MAX_RESULT_BYTES } from "../../model/values.ts";
 import { messageSchemaOf, parseValue } from "../../validation/schema.ts";
-import { type AttemptHandle, SNOOZE } from "./attempt.ts";
-import { encodeOrWarn } from "./warnings.ts";
+import { type AttemptHandle, fatal, SNOOZE } from "./attempt.ts";
 
 const definitionOf = ({ runtime, attempt }: AttemptHandle): WorkDefinition | undefined =>
   runtime.definitions?.definitionOf(attempt.record.work);
 
 const invalid = (message: string): Error => typeError("invalidArgument", message);
 
+/** The stored form of a Job's result. One that cannot be stored is an error for its reader. */
+export const encodeResult = (handle: AttemptHandle, value: unknown): string =>
+  reported(handle, encodeOutcome(value, { maxBytes: MAX_RESULT_BYTES }));
+
 /**
  * Validates and encodes a handler's result. Returns undefined if there is no result schema. It
  * never rejects: the work is done, so an invalid result is recorded as one that was not stored.
  */
-export function encodeResult(handle: AttemptHandle, value: unknown): Promise<string> | undefined {
+export function parseResult(handle: AttemptHandle, value: unknown): Promise<string> | undefined {
   const schema = definitionOf(handle)?.result;
   if (schema === undefined || value === SNOOZE) return undefined;
   const subject = { work: handle.attempt.record.work, field: "result", value };
   const parse = async (): Promise<unknown> => parseValue(schema, subject, invalid);
   return parse().then(
-    (parsed) => encodeOrWarn(handle, "the result", parsed),
-    (error: unknown) => JSON.stringify({ error: headlineOf(error).message.slice(0, 1_000) }),
+    (parsed) => encodeResult(handle, parsed),
+    (error: unknown) =>
+      reported(handle, JSON.stringify({ error: headlineOf(error).message.slice(0, 1_000) })),
   );
+}
+
+/**
+ * Emits a problem for a definition's result that is not stored. A plain function often returns
+ * what its last call did, such as a `Response`, so that is none.
+ */
+function reported(handle: AttemptHandle, json: string): string {
+  const error = errorOf(json);
+  if (error === undefined || definitionOf(handle) === undefined) return json;
+  const { runtime, attempt } = handle;
+  const message = `${attempt.record.id} succeeded, but its result was not stored: ${error}`;
+  runtime.emit(jobEvent("job.problem", attempt.record, { at: runtime.store.now(), message }));
+  return json;
 }
 
 /**
@@ -48,7 +67,7 @@ export function parseNow(
   throw new PermanentError(`${call} needs a synchronous schema as the ${field} of ${work}`);
 }
 
-/** Validates a message, and returns the value for the handler. Rejects with a `PermanentError`. */
+/** Validates a message, and returns the value for the handler. It rejects with a `fatal` error. */
 export type ParseMessage = (value: unknown) => Promise<unknown>;
 
 /**
@@ -57,8 +76,11 @@ export type ParseMessage = (value: unknown) => Promise<unknown>;
  */
 export function messageParser(handle: AttemptHandle, name: string): ParseMessage | undefined {
   const { work } = handle.attempt.record;
-  const refuse = (message: string): Error =>
-    new PermanentError(`receive ${quote(name)}: ${message}`);
-  const schema = messageSchemaOf(definitionOf(handle), work, name, refuse);
+  const call = `receive ${quote(name)}`;
+  const unknown = (message: string): Error => new PermanentError(`${call}: ${message}`);
+  // The attempt is retried, because a newer worker may accept the message.
+  const fix = `if no worker will accept it, call retry(id, { discardMessage: ${quote(name)} })`;
+  const refuse = (message: string): Error => fatal(new Error(`${call}: ${message}; ${fix}`));
+  const schema = messageSchemaOf(definitionOf(handle), work, name, unknown);
   return schema && (async (value) => parseValue(schema, { work, field: "message", value }, refuse));
 }

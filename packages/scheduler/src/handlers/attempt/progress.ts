@@ -2,11 +2,11 @@ import { quote } from "@mesh/input";
 import { typeError } from "../../model/errors.ts";
 import type { JobContext } from "../../model/handler.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
-import { errorOf } from "../../model/values.ts";
+import { describeRefusal, encodeOrRefuse } from "../../model/values.ts";
 import { escapeNonAscii, isEncodingError } from "../../stores/encoding-errors.ts";
 import { logOf, type StoredLine, type StoredLog } from "../../stores/job-data.ts";
 import type { AttemptHandle } from "./attempt.ts";
-import { encodeOrWarn } from "./warnings.ts";
+import { warn } from "./warnings.ts";
 
 const FLUSH_MS = 250;
 const MAX_PROGRESS_BYTES = 4 * 1024;
@@ -79,9 +79,13 @@ export function reporterOf(handle: AttemptHandle, number: number): Reporter {
   };
   return {
     progress(value) {
-      const json = encodeOrWarn(handle, "the progress", value, MAX_PROGRESS_BYTES);
-      if (errorOf(json))
-        throw typeError("invalidArgument", `progress cannot be stored: ${errorOf(json)}`);
+      const json = encodeOrRefuse(value, { maxBytes: MAX_PROGRESS_BYTES });
+      if (typeof json !== "string") {
+        const text = `progress cannot be stored: ${describeRefusal(json)}`;
+        if (json.isTooLarge) throw typeError("invalidArgument", text);
+        // A percentage of zero rows is `NaN`, which is no reason to fail the work.
+        return warn(handle, "valueNotStored", text);
+      }
       progress = json;
       changed("progress");
     },

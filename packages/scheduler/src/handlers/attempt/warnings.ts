@@ -1,6 +1,4 @@
 import { jobEvent } from "../../model/events.ts";
-import { describeLoss, type Loss } from "../../model/lost-values.ts";
-import { encodeOutcome, errorOf, MAX_RESULT_BYTES } from "../../model/values.ts";
 import type { AttemptHandle } from "./attempt.ts";
 
 /**
@@ -25,18 +23,4 @@ export function warn(handle: AttemptHandle, code: string, text: string, subject 
   reported.set(emit, known.size < MAX_REMEMBERED ? known.add(key) : new Set([key]));
   const message = `in the Job ${record.id} of ${record.work}, ${text}`;
   emit({ ...jobEvent("worker.warning", record, { at: store.now(), message }), code });
-}
-
-/** Encodes a value as the JSON of an `Outcome`, and warns if JSON loses a part of the value. */
-export function encodeOrWarn(
-  handle: AttemptHandle,
-  what: string,
-  value: unknown,
-  maxBytes = MAX_RESULT_BYTES,
-  losses: Loss[] = [],
-): string {
-  const json = encodeOutcome(value, maxBytes, losses);
-  if (losses[0] && !errorOf(json))
-    warn(handle, "valueNotStored", `in ${what}, ${describeLoss(losses[0])}`, what);
-  return json;
 }

@@ -53,7 +53,7 @@ export interface Outcomes {
   lastOrder: number;
   lastResult: number;
   hasSnoozed?: boolean;
-  /** The first `PermanentError` of a call that the handler did not wait for. */
+  /** The first `fatal` error, or `PermanentError` of a call that the handler did not wait for. */
   late?: { readonly error: unknown; readonly mayBeCaught: boolean };
   /** Whether a call has failed because the worker stops. */
   isStopped?: boolean;

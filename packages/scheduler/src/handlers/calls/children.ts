@@ -6,6 +6,7 @@ import { type ChildrenFacts, decideChildren } from "@mesh/jobs/internal";
 import { summarizeError } from "@mesh/views";
 import { fingerprintsOf, firstIndexesOf } from "../../jobs/child-lists.ts";
 import { childIdOf } from "../../jobs/child-records.ts";
+import { decodeValue, type TypeMarks } from "../../model/encoder.ts";
 import type { EnqueuedJob } from "../../model/enqueued-job.ts";
 import { ChildFailedError, PermanentError } from "../../model/errors.ts";
 import type { ChildOutcome, ChildrenOptions } from "../../model/handler-context.ts";
@@ -24,11 +25,14 @@ import { type Created, create, type List, loadChildren, runAgain } from "./child
 import { dueTime, type Journal, keyedName, type Position, saveEntry } from "./journal.ts";
 
 const MAX_RESULT_BYTES = 16 * 2 ** 20;
+const TOO_LARGE = "the results have more than 16 MiB in all: store them elsewhere and return keys";
 /** The backoff while children cannot be created or reopened: `part` of the time spent so far. */
 const RETRY_MS = { min: 1_000, max: 60_000, part: 0.25 };
 
-interface StoredChild extends Pick<ChildOutcome, "id" | "status"> {
+interface StoredChild extends Pick<ChildOutcome, "id" | "status">, TypeMarks {
   readonly result: unknown;
+  /** Why the result of a child that succeeded is missing. */
+  readonly resultError?: string | undefined;
   readonly error?: string | undefined;
 }
 
@@ -192,7 +196,7 @@ async function readOutcomes(
   created: Created,
   now: Instant,
 ): Promise<Met | undefined> {
-  const { handle, journal, stored, label, budget, onFailure } = given;
+  const { handle, journal, stored, budget, onFailure } = given;
   if (created.count === 0) {
     const { items = "" } = journal.get(stored) ?? {};
     const run: Met["run"] = async ({ end }) => {
@@ -203,7 +207,7 @@ async function readOutcomes(
   }
   const { children, bytes } = await loadChildren(given, created, MAX_RESULT_BYTES);
   const all = children.map((child, index): StoredChild => {
-    if (child !== undefined) return outcomeOf(child);
+    if (child !== undefined) return outcomeOf(child, bytes);
     const id = given.jobs?.[currentIndexOf(given, index)]?.id ?? childIdOf(created.call, index);
     return { id, status: "cancelled", result: undefined, error: "it was deleted" };
   });
@@ -217,7 +221,6 @@ async function readOutcomes(
   const isFailure = decision === "fail" && index !== undefined;
   const found = isFailure ? { failed: { ...(all[index] as StoredChild), index } } : { all };
   const run: Met["run"] = async ({ end }) => {
-    if (!isFailure && bytes > MAX_RESULT_BYTES) throw tooLarge(label, bytes);
     const decided: Decided = { budget, ...found, position: end() };
     await saveEntry(handle, {
       kind: "outcome",
@@ -229,19 +232,13 @@ async function readOutcomes(
   return { at: isFailure ? (ends[index] as Instant) : Math.max(...ends), rank: RANK.last, run };
 }
 
-function tooLarge(label: string, bytes: number): Error {
-  const sizes = `${Math.ceil(bytes / 2 ** 20)} MiB, at most ${MAX_RESULT_BYTES / 2 ** 20} MiB`;
-  const fix = "let the children store them elsewhere and return keys";
-  return new PermanentError(`${label}: the results have ${sizes} are allowed: ${fix}`);
-}
-
-function outcomeOf(child: ChildSummary): StoredChild {
+/** `bytes` is the size of all the call's results, none of which is loaded if that is too large. */
+function outcomeOf(child: ChildSummary, bytes: number): StoredChild {
   const { id, status } = child as Pick<StoredChild, "id" | "status">;
-  const { value: result, error } = decodeOutcome(child.result);
-  if (child.error !== undefined || error === undefined) {
-    return { id, status, result, error: child.error };
-  }
-  return { id, status: "failed", result, error: `its result was not stored: ${error}` };
+  const { value: result, error, ...marks } = decodeOutcome(child.result);
+  const isOver = bytes > MAX_RESULT_BYTES && status === "succeeded";
+  const resultError = isOver ? TOO_LARGE : error;
+  return { id, status, result, ...marks, resultError, error: child.error };
 }
 
 const currentIndexOf = ({ indexes }: Given, index: number): number =>
@@ -252,16 +249,24 @@ const currentIndexOf = ({ indexes }: Given, index: number): number =>
  */
 function resultOf(given: Given, { failed, all = [] }: Decided): readonly ChildOutcome[] {
   if (failed) throw failureOf(given, { ...failed, index: currentIndexOf(given, failed.index) });
-  return (given.indexes?.map((index) => all[index] as StoredChild) ?? all).map(withError);
+  return (given.indexes?.map((index) => all[index] as StoredChild) ?? all).map((child) =>
+    decodeChild(given, child),
+  );
 }
 
 /**
- * Restores a child's error. Its `message` is made enumerable, so that JSON keeps it if the handler
- * returns the outcomes.
+ * The `message` of a child's error is enumerable, so that JSON keeps it if the handler returns the
+ * outcomes. A result that is missing throws when it is read.
  */
-function withError({ id, status, result, error }: StoredChild): ChildOutcome {
+function decodeChild({ label }: Given, child: StoredChild): ChildOutcome {
+  const { id, status, result: value, error, resultError, ...marks } = child;
   const copy = error && Object.defineProperty(errorFrom(error), "message", { enumerable: true });
-  return { id, status, result, error: copy } as ChildOutcome;
+  const outcome = { id, status, result: decodeValue({ value, ...marks }), error: copy };
+  if (resultError === undefined) return outcome as ChildOutcome;
+  const get = (): never => {
+    throw new PermanentError(`${label}: the result of ${id} was not stored: ${resultError}`);
+  };
+  return Object.defineProperty(outcome as ChildOutcome, "result", { get });
 }
 
 function failureOf({ label }: Given, failed: NonNullable<Decided["failed"]>): Error {

@@ -78,8 +78,8 @@ export interface Entry extends Outcome {
   readonly position: Position;
   /** For a call of `children`: the fingerprints of its Jobs. */
   readonly items?: string;
-  /** The parts of a step's result that JSON could not store. */
-  readonly losses?: readonly Loss[];
+  /** In format 8, the parts of a step's result that JSON could not store. */
+  readonly losses?: readonly (Loss & { readonly isUsable?: true })[];
 }
 
 /**

@@ -5,10 +5,10 @@ import { isPermanentError, PermanentError } from "../../model/errors.ts";
 import { asMeshStep, isInHandler, isInStep } from "../../model/handler-frame.ts";
 import { inScope, unseen } from "../../model/neutral-context.ts";
 import { realTimers } from "../../model/real-timers.ts";
-import { SNOOZE } from "../attempt/attempt.ts";
+import { isFatal, SNOOZE } from "../attempt/attempt.ts";
 import { callsIn, isRace, plainAwaitsIn, racesOf, useOf } from "./awaits.ts";
 import type { Call, CallControl, Condition, Ready } from "./call.ts";
-import { afterNextPoll, changed, MAX_ABANDONED_MS, throwFrom } from "./call-loop.ts";
+import { afterNextPoll, changed, interruptAll, MAX_ABANDONED_MS, throwFrom } from "./call-loop.ts";
 import {
   type CallState,
   isStopping,
@@ -81,6 +81,10 @@ async function perform(
       const unmet = state.takeSnooze();
       await untilMet(state, item, { since: 0, check: async () => unmet });
     }
+    if (isFatal(error)) {
+      outcomes.late ??= { error, mayBeCaught: false };
+      interruptAll(state);
+    }
     const isCutShort = loop.interrupted !== undefined || outcomes.signal?.aborted;
     const isOwn = item.position === undefined && error !== SNOOZE && !isCutShort;
     const wasNotStored = item.position !== undefined && !item.isReplayed && call.kind === "step";
@@ -129,6 +133,8 @@ async function resultOf(state: CallState, item: PendingCall): Promise<unknown> {
   outcomes.signal.throwIfAborted();
   const ready = "check" in found ? await untilMet(state, item, found) : found;
   if (item.condition && !state.loop.interrupted) await saveFailures(state);
+  if (mustHandOver(state, item))
+    return (await untilMet(state, item, handOverOf(state))).run(controlOf(state, item));
   outcomes.signal.throwIfAborted();
   if (item.state === "opening") item.state = "running";
   changed(state);
@@ -139,6 +145,25 @@ async function resultOf(state: CallState, item: PendingCall): Promise<unknown> {
     await afterNextPoll(state);
   return ready.run(controlOf(state, item));
 }
+
+const mustHandOver = ({ handle, loop, phase }: CallState, item: PendingCall): boolean =>
+  handle.drain?.hasBegun() === true &&
+  item.call.kind === "step" &&
+  !item.isNested &&
+  phase === "running" &&
+  !loop.interrupted;
+
+/**
+ * Holds a new step while the worker drains, because it might not end in time. Once the running
+ * steps have ended, the attempt is interrupted, and another worker continues from this step.
+ */
+const handOverOf = (state: CallState): Condition => ({
+  since: 0,
+  async check({ now }) {
+    if (workingOf(state).length === 0) state.handle.drain?.interrupt();
+    return { until: now };
+  },
+});
 
 async function load({ handle, outcomes }: CallState): Promise<Journal> {
   outcomes.journal = await loadJournal(handle);

@@ -1,6 +1,5 @@
 import { type Instant, mapOf, quote } from "@mesh/input";
-import { isPermanentError } from "../../model/errors.ts";
-import { jobEvent } from "../../model/events.ts";
+import { decodeValue } from "../../model/encoder.ts";
 import type { ReceiveOptions } from "../../model/handler-context.ts";
 import { storedName } from "../../model/stored-names.ts";
 import { decodeOutcome } from "../../model/values.ts";
@@ -79,7 +78,8 @@ export function receiveCall(
       const entry = journal.get(stored);
       if (entry) {
         // An entry without `value` records a timeout, which is not validated.
-        const read = () => (parse && "value" in entry ? parse(entry.value) : entry.value);
+        const value = decodeValue(entry);
+        const read = () => (parse && "value" in entry ? parse(value) : value);
         return { position: entry.position, read };
       }
       if (!journal.get(storedName("due", stored))) {
@@ -124,30 +124,32 @@ function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Co
     ends.delete(stored);
     return undefined;
   };
+  const readOldest = (): Promise<Message | undefined> =>
+    duringOutage(handle, () => waits.oldestUnread(handle.attempt.record, name));
   const read = async ({ end }: CallControl): Promise<unknown> => {
     const position = end();
-    const oldest = () => waits.oldestUnread(handle.attempt.record, name);
-    const message = await duringOutage(handle, oldest);
+    const message = await readOldest();
     // If the message is gone, another worker has taken the Job over, so make the write fail.
     await journal.save(stored, message?.value ?? "{}", { position }, (job, step) =>
       message ? waits.markRead(job, step, message) : Promise.resolve(false),
     );
     for (const [other, at] of ends) if (other === stored || at === DROPPED) ends.delete(other);
     await publishDeadline();
-    const { value } = decodeOutcome((message as Message).value);
+    const value = decodeValue(decodeOutcome((message as Message).value));
     return parse ? parse(value) : value;
   };
-  /** The oldest unread message that the schema accepts. */
-  const firstValid = async (poll: Poll) => {
+  /** The oldest unread message. Throws if the schema refuses it, which leaves it unread. */
+  const checkedOldest = async (poll: Poll) => {
     const found = (await receiver.oldest(poll)).get(name);
-    if (!found || !parse || !(await dropInvalid(handle, journal, name, parse))) return found;
-    return (await receiver.oldest({ ...poll })).get(name);
+    const message = found && parse && (await readOldest());
+    if (message) await parse(decodeValue(decodeOutcome(message.value)));
+    return found;
   };
   return {
     since,
     until,
     async check(poll) {
-      const message = await firstValid(poll);
+      const message = await checkedOldest(poll);
       // A message that is already there when the call begins is in time, whatever its timestamp.
       if (message && (message.sentAt < until || !hasWaited)) {
         return { at: Math.min(message.sentAt, until), rank: message.rank, run: read };
@@ -167,37 +169,4 @@ function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Co
       if (hasChanged) await publishDeadline();
     },
   };
-}
-
-/**
- * Discards and reports the oldest messages that fail the schema, until one is valid. SQL, or a
- * process without the definition, can send such messages. Returns whether any was discarded.
- */
-async function dropInvalid(
-  handle: AttemptHandle,
-  journal: Journal,
-  name: string,
-  parse: ParseMessage,
-): Promise<boolean> {
-  const { store, emit } = handle.runtime;
-  const { waits } = store;
-  for (let hasDropped = false; ; hasDropped = true) {
-    const { record } = handle.attempt;
-    const message = await duringOutage(handle, () => waits.oldestUnread(record, name));
-    if (message === undefined) return hasDropped;
-    const why = await parse(decodeOutcome(message.value).value).then(
-      () => undefined,
-      // Only a validation error discards the message. An error of the schema itself is rethrown.
-      (error: unknown) =>
-        isPermanentError(error) ? (error as Error).message : Promise.reject(error),
-    );
-    if (why === undefined) return hasDropped;
-    // All discarded messages of one name share one entry, so that they cannot fill the journal.
-    await journal.save(storedName("error", name, "discarded"), "{}", {}, (job, step) =>
-      waits.markRead(job, step, message),
-    );
-    const text = `${record.id} has discarded a message in ${why}`;
-    handle.tools?.logOnce(`warning: the message ${quote(name)} was discarded in ${why}`);
-    emit(jobEvent("job.problem", record, { at: store.now(), message: text }));
-  }
 }

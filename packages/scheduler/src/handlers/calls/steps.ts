@@ -1,13 +1,12 @@
 import { type Instant, mapOf, quote } from "@mesh/input";
+import { decodeValue } from "../../model/encoder.ts";
 import { PermanentError } from "../../model/errors.ts";
 import type { StepOptions } from "../../model/handler.ts";
-import { type Loss, withLossesGuarded } from "../../model/lost-values.ts";
-import { decodeOutcome } from "../../model/values.ts";
+import { decodeOutcome, encodeOutcome, type Outcome } from "../../model/values.ts";
 import { duration, oneStart, startAtOf } from "../../validation/durations.ts";
 import { anyValue, check } from "../../validation/input.ts";
 import { SNOOZE } from "../attempt/attempt.ts";
 import { currentTime } from "../attempt/outage.ts";
-import { encodeOrWarn } from "../attempt/warnings.ts";
 import { type Call, checkCallName, RANK, type Ready } from "./call.ts";
 import type { CallState } from "./call-state.ts";
 import { dueTime, type Entry, keyedName } from "./journal.ts";
@@ -29,8 +28,8 @@ export function stepCall(
   const stored = keyedName(name, key);
   const mayWait = (delaySeconds ?? startAt) !== undefined;
   const subject = `the result of the step ${quote(name)}`;
-  const resultOf = ({ value, error, losses = [] }: Partial<Entry>): unknown => {
-    if (error === undefined) return withLossesGuarded(value, losses, subject);
+  const resultOf = ({ error, losses, ...encoded }: Partial<Entry>): unknown => {
+    if (error === undefined) return decodeValue(withLosses(encoded, losses), subject);
     const what = `the step ${quote(stored)} finished, but its result was not stored`;
     throw new PermanentError(`${what}: ${error}`);
   };
@@ -46,13 +45,12 @@ export function stepCall(
       const run: Ready["run"] = async ({ enter, end }) => {
         const value = await enter(body);
         if (value === SNOOZE) throw value;
-        const losses: Loss[] = [];
-        const json = encodeOrWarn(handle, subject, value, MAX_STEP_BYTES, losses);
-        const fields = { position: end(), ...(losses.length > 0 && { losses }) };
+        const json = encodeOutcome(value, { maxBytes: MAX_STEP_BYTES, allowsLosses: true });
+        const fields = { position: end() };
         // After `complete`, store no step: the handler's transaction decides whether this work
         // counts.
         if (!isCompleting()) await journal.save(stored, json, fields);
-        return resultOf({ ...decodeOutcome(json), losses });
+        return resultOf(decodeOutcome(json));
       };
       const now = await currentTime(handle);
       const due = dueTime(journal, stored, now, () => requestedStart(name, options, now));
@@ -68,6 +66,18 @@ export function stepCall(
       };
     },
   };
+}
+
+/** Marks what an entry of format 8 lists as lost. Its typed array is an object of numbers. */
+function withLosses(encoded: Outcome, losses: Entry["losses"]): Outcome {
+  if (losses === undefined) return encoded;
+  const types = losses.flatMap(({ path, type, isUsable }) => {
+    if (!type.endsWith("Array")) return isUsable ? [] : [[path, type] as const];
+    const items = path.reduce((outer, key) => Reflect.get(outer, key), encoded.value as object);
+    Object.defineProperty(items, "length", { value: Object.keys(items).length, writable: true });
+    return [];
+  });
+  return { ...encoded, types };
 }
 
 const optionsShape = /* @__PURE__ */ mapOf(

@@ -1,0 +1,236 @@
+// The one encoder of inputs, results, step results and messages. A value is stored as plain JSON,
+// which SQL can read, beside the paths of the parts that JSON has no type for.
+
+import { isPlainMap, setOwn } from "@mesh/input";
+import { asLost, helpFor, lostTypeOf, tagOf } from "./lost-values.ts";
+import { headlineOf } from "./thrown.ts";
+
+export type Path = readonly (string | number)[];
+
+/** Where a stored value had something other than its JSON. */
+export interface TypeMarks {
+  /** The strings that were `Date`s. */
+  readonly dates?: readonly Path[];
+  /** The other parts, each with its type: bytes, `undefined` in a list, or what was lost. */
+  readonly types?: readonly (readonly [Path, string])[];
+}
+
+export interface Encoded extends TypeMarks {
+  readonly value: unknown;
+}
+
+/** Why a value cannot be stored. */
+export interface Refusal {
+  readonly path: Path;
+  readonly message: string;
+  readonly help: string;
+  readonly isTooLarge?: true;
+}
+
+export interface EncodeOptions {
+  /** Encoding stops early at twice this size. The caller checks the exact size of the JSON. */
+  readonly maxBytes: number;
+  /**
+   * Accepts what is not data, such as a function or a `Response`, which a step often returns
+   * without meaning to. Using such a part of the decoded value throws.
+   */
+  readonly allowsLosses?: boolean;
+}
+
+interface Walk extends EncodeOptions {
+  readonly path: (string | number)[];
+  /** The objects that the path leads through. */
+  readonly ancestors: object[];
+  readonly dates: Path[];
+  readonly types: [Path, string][];
+  /** The JSON has about this size so far. */
+  bytes: number;
+  refusal?: Refusal;
+}
+
+/** Cycles are looked for only below this depth, which ordinary data does not reach. */
+const CYCLE_DEPTH = 32;
+const BYTES = /^(Buffer|(Big)?(Int|Uint|Float)\d+(Clamped)?Array)$/;
+
+/**
+ * A copy that JSON keeps, from which `decodeValue` makes an equal value. An instance becomes its
+ * own fields, or the result of its `toJSON`. Each getter and `toJSON` runs once. It never throws.
+ */
+export function encodeValue(given: unknown, options: EncodeOptions): Encoded | Refusal {
+  const walk: Walk = { ...options, path: [], ancestors: [], dates: [], types: [], bytes: 0 };
+  try {
+    const value = copyOf(given, walk);
+    const { dates, types } = walk;
+    return { value, ...(dates.length > 0 && { dates }), ...(types.length > 0 && { types }) };
+  } catch (error) {
+    const message = `cannot be read: ${headlineOf(error).message.slice(0, 500)}`;
+    return walk.refusal ?? { path: walk.path, message, help: "use plain data" };
+  }
+}
+
+function copyOf(given: unknown, walk: Walk): unknown {
+  const value = hasOwnJson(given) ? given.toJSON(`${walk.path.at(-1) ?? ""}`) : given;
+  spend(walk, typeof value === "string" || typeof value === "number" ? `${value}`.length : 1);
+  switch (typeof value) {
+    case "object":
+      return value && copyObject(value, walk);
+    case "number":
+      return Number.isFinite(value) ? value : refuseType(walk, `${value}`);
+    case "function":
+      return copyFunction(walk);
+    case "bigint":
+    case "symbol":
+      return refuseType(walk, typeof value);
+    default:
+      return value;
+  }
+}
+
+function copyObject(value: object, walk: Walk): unknown {
+  if (Array.isArray(value)) return copyList(value, walk);
+  if (isPlainMap(value)) {
+    // A symbol key of a plain object may be data, such as a query's operator.
+    const isData = (key: symbol): boolean =>
+      ({}).propertyIsEnumerable.call(value, key) && typeof Reflect.get(value, key) !== "function";
+    if (Object.getOwnPropertySymbols(value).some(isData)) refuseType(walk, "symbol key");
+    return copyFields(value, walk);
+  }
+  const tag = Buffer.isBuffer(value) ? "Buffer" : tagOf(value);
+  if (tag === "Date") return copyDate(value as Date, walk);
+  if (ArrayBuffer.isView(value) && BYTES.test(tag)) {
+    spend(walk, value.byteLength);
+    mark(walk, tag);
+    return Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString("base64");
+  }
+  if (["String", "Number", "Boolean"].includes(tag)) return copyOf(value.valueOf(), walk);
+  const lost = lostTypeOf(value);
+  if (lost !== undefined) {
+    if (!walk.allowsLosses || ["Map", "Set", "Observable"].includes(lost)) refuseType(walk, lost);
+    mark(walk, lost);
+  }
+  return copyFields(value, walk);
+}
+
+function copyDate(date: Date, walk: Walk): string {
+  if (Number.isNaN(date.getTime())) refuseType(walk, "invalid Date");
+  mark(walk, "Date");
+  return new Date(date.getTime()).toISOString();
+}
+
+/** A function inside an instance is left out like its methods, as in the result of a pg query. */
+function copyFunction(walk: Walk): object | undefined {
+  if (walk.ancestors.some((outer) => !Array.isArray(outer) && !isPlainMap(outer))) return undefined;
+  if (!walk.allowsLosses) refuseType(walk, "function");
+  mark(walk, "function");
+  return {};
+}
+
+function copyList(list: readonly unknown[], walk: Walk): unknown[] {
+  spend(walk, list.length);
+  if (Number.isNaN(Number(Object.keys(list).at(-1) ?? 0)))
+    refuseType(walk, "named field of a list");
+  enter(list, walk);
+  const copy: unknown[] = [];
+  for (let index = 0; index < list.length; index += 1) {
+    walk.path.push(index);
+    const item = copyOf(list[index], walk);
+    if (item === undefined) mark(walk, "undefined");
+    copy.push(item ?? null);
+    walk.path.pop();
+  }
+  walk.ancestors.pop();
+  return copy;
+}
+
+function copyFields(value: object, walk: Walk): object {
+  enter(value, walk);
+  const copy: Record<string, unknown> = {};
+  for (const key of Object.keys(value)) {
+    walk.path.push(key);
+    const field = copyOf(Reflect.get(value, key), walk);
+    walk.path.pop();
+    if (field === undefined) continue;
+    spend(walk, key.length);
+    setOwn(copy, key, field);
+  }
+  walk.ancestors.pop();
+  return copy;
+}
+
+function enter(value: object, walk: Walk): void {
+  const { ancestors, path } = walk;
+  if (ancestors.push(value) <= CYCLE_DEPTH || ancestors.indexOf(value) === path.length) return;
+  const repeat = ancestors.findIndex((one, depth) => ancestors.indexOf(one) < depth);
+  const help = "keep only the fields that you need";
+  refuse(walk, { path: path.slice(0, repeat), message: "contains itself", help });
+}
+
+const hasOwnJson = (value: unknown): value is { toJSON(key: string): unknown } =>
+  typeof value === "object" &&
+  value !== null &&
+  typeof Reflect.get(value, "toJSON") === "function" &&
+  !ArrayBuffer.isView(value) &&
+  tagOf(value) !== "Date";
+
+function mark(walk: Walk, type: string): void {
+  const path = [...walk.path];
+  // Paths repeat their keys. They count a little, so that long keys cannot multiply the size.
+  spend(walk, path.join().length / 8);
+  if (type === "Date") walk.dates.push(path);
+  else walk.types.push([path, type]);
+}
+
+function spend(walk: Walk, bytes: number): void {
+  walk.bytes += bytes;
+  if (walk.bytes <= 2 * walk.maxBytes) return;
+  refuse(walk, sizeRefusal(`more than ${Math.floor(walk.maxBytes / 512)}`, walk.maxBytes));
+}
+
+export const sizeRefusal = (kibibytes: string | number, maxBytes: number): Refusal => ({
+  path: [],
+  message: `has ${kibibytes} KiB, at most ${Math.floor(maxBytes / 1024)} are allowed`,
+  help: "store it elsewhere and use its key",
+  isTooLarge: true,
+});
+
+const refuseType = (walk: Walk, type: string): never =>
+  refuse(walk, { path: walk.path, message: `is not JSON (${type})`, help: helpFor(type) });
+
+function refuse(walk: Walk, refusal: Refusal): never {
+  walk.refusal = refusal;
+  throw new TypeError(refusal.message);
+}
+
+/**
+ * The value that was encoded. It reuses and changes the objects of `value`. `subject` names the
+ * value in the error for using a part that was lost.
+ */
+export function decodeValue(encoded: Partial<Encoded>, subject = "the value"): unknown {
+  const { value, dates = [], types = [] } = encoded;
+  const root = { value };
+  const restore = (path: Path, type: string): void => {
+    const keys = ["value", ...path];
+    const last = `${keys.pop()}`;
+    const parent = keys.reduce((outer, key) => Object(ownField(outer, key)), root as object);
+    const stored = ownField(parent, last);
+    // Redaction may have replaced the part, or an object above it.
+    if (stored === undefined) return;
+    const decoded = restored(stored, type) ?? asLost(stored, { path, type }, subject);
+    setOwn(parent as Record<string, unknown>, last, type === "undefined" ? undefined : decoded);
+  };
+  for (const path of dates) restore(path, "Date");
+  for (const [path, type] of types) restore(path, type);
+  return root.value;
+}
+
+const ownField = (parent: object, key: string | number): unknown =>
+  Object.getOwnPropertyDescriptor(parent, key)?.value;
+
+function restored(stored: unknown, type: string): unknown {
+  if (typeof stored !== "string") return undefined;
+  if (type === "Date") return new Date(stored).toJSON() === stored ? new Date(stored) : stored;
+  const bytes = Buffer.from(stored, "base64");
+  if (!BYTES.test(type) || bytes.toString("base64") !== stored) return stored;
+  if (type === "Buffer") return bytes;
+  return Reflect.construct(Reflect.get(globalThis, type), [new Uint8Array(bytes).buffer]);
+}
