@@ -1,107 +1,134 @@
-// Which parts of an error may be credentials. Neither a caught nor an uncaught error stores them.
+// Which fields, and which parts of a text, are credentials. No error is stored with them, and the
+// dashboard does not show them.
 
 import { isPlainMap } from "@mesh/input";
 
 export const OMITTED = "[omitted]";
+/** What the dashboard shows in place of a value that is stored. */
+export const REDACTED = "[redacted]";
 
 const MENTIONS_CREDENTIAL =
   /header|cookie|authoriz|passw|secret|token|credential|(api|access|private).?key/i;
 const CREDENTIAL =
-  "headers?|cookies?|authorization|passw(or)?d|passphrase|secrets?|tokens?|credentials?|" +
-  "(api|app|auth|access|private).?keys?";
+  "cookies?|authorization|auth.?header|passw(or)?d|passphrase|secrets?|tokens?|credentials?|jwt|" +
+  "(api|app|auth|access|private|signing|encryption).?keys?";
 /** What can follow such a word in the name of the credential itself, as in `passwordHash`. */
 const FORM =
-  "value|string|text|data|json|raw|plain|base|hex|pem|hash|key|jar|confirm(ation)?|" +
+  "value|string|text|data|json|raw|plain|base|hex|pem|hash|key|jar|header|confirm(ation)?|" +
   "live|test|prod|old|new|v?\\d";
 const CREDENTIAL_NAME = /* @__PURE__ */ new RegExp(`(${CREDENTIAL})([\\W_]?(${FORM}))*$`, "i");
-/** A position in a list, or the identity of a request. */
+/** A position in a list, the identity of a request, or a limit. */
 const PLAIN_NAME =
-  /(page|next|pagination|continuation|cursor|sync|skip|sort|partition|idempotency).?(token|key)$/i;
+  /(page|next|pagination|continuation|cursor|sync|skip|sort|partition|idempotency).?(token|key)$|^(missing|required|unknown|unexpected|max|min)\w*(tokens?|(header|cookie|secret|credential|key)s)$|rate-?limit-/i;
+/** A fact about a credential, as in `authorizationId`. */
+const FACT_NAME = /(id|name|type|count|length)$/i;
 /** The names of headers, such as X-Auth. */
 const HEADER_NAME = /^x-.*\b(auth|key|session|signature|token)\b/i;
 const REQUEST_NAME = /^(config|req|request|(request)?options)$/i;
 const REQUEST_FIELDS = "headers url uri baseURL host hostname agent body variables key".split(" ");
-const PARAMETER_NAME = /^(.*[-_.])?(key|sig|hmac|auth|jwt|appid|session(.?id)?|sid|assertion)$/i;
+const PARAMETER_NAME = /^(.*[-_.])?(key|sig|hmac|auth|appid|session(.?id)?|sid|assertion)$/i;
 
-/** Whether the text of an uncaught error leaves the field out. No program acts on that text. */
-export const isPrivateField = (name: string): boolean =>
-  name.startsWith("_") ||
-  REQUEST_NAME.test(name) ||
-  MENTIONS_CREDENTIAL.test(name) ||
-  isCredentialName(name);
+/** Judges by name and value: `hasPassword: true` and `inputTokens: 12` are no credentials. */
+export function isCredential(name: string, value: unknown): boolean {
+  if (value === undefined || value === null || value === "" || typeof value === "boolean")
+    return false;
+  if (typeof value === "number" && !/(passw(or)?d|pwd|secret|token|key)$/i.test(name)) return false;
+  return isCredentialName(name);
+}
 
 /** True for `accessToken`, and false for `authorizationId`, which only mentions a credential. */
-export const isCredentialName = (name: string): boolean =>
-  /^(auth|pass|pwd|spawnargs)$/i.test(name) ||
+const isCredentialName = (name: string): boolean =>
+  /^(auth|pass|pwd)$|[\W_](pass|pwd)$/i.test(name) ||
   HEADER_NAME.test(name) ||
   // The name of an environment variable often ends in its purpose, as in GITHUB_TOKEN_CI.
-  (/^[A-Z\d_]+$/.test(name) && MENTIONS_CREDENTIAL.test(name)) ||
+  (/^[A-Z\d_]+$/.test(name) && mayNameCredential(name)) ||
   (CREDENTIAL_NAME.test(name) && !PLAIN_NAME.test(name));
 
-/** Whether the field holds a client's request or its options, or the URL of a request. */
-export function isRequest(name: string, value: unknown): boolean {
+const mayNameCredential = (name: string): boolean =>
+  MENTIONS_CREDENTIAL.test(name) && !PLAIN_NAME.test(name) && !FACT_NAME.test(name);
+
+/** Whether a field of an error holds a credential, or what a client has sent with one. */
+export function isPrivateField(name: string, value: unknown): boolean {
+  if (isCredential(name, value) || name === "spawnargs") return true;
+  if (/headers?$/i.test(name)) return !PLAIN_NAME.test(name);
   if (!REQUEST_NAME.test(name)) return false;
   if (typeof value === "string") return value.includes("/");
   if (typeof value !== "object" || value === null || Array.isArray(value)) return false;
   return !isPlainMap(value) || REQUEST_FIELDS.some((field) => field in value);
 }
 
+/** The text of an uncaught error also omits a doubtful field, because no replay depends on it. */
+export const mayBePrivateField = (name: string, value: unknown): boolean =>
+  name.startsWith("_") ||
+  REQUEST_NAME.test(name) ||
+  isPrivateField(name, value) ||
+  (typeof value !== "number" && typeof value !== "boolean" && mayNameCredential(name));
+
 /** Whether a short string may be a URL with credentials or a query, or a command with options. */
 export const mayHoldSecret = (text: string): boolean => /\/\/.*@|\?.*=|\s-/.test(text);
 
-/** The value of a field without the credentials of a URL, and without the options of a command. */
-export function redactErrorField(text: string, field: string): string {
-  const masked = withoutCredentials(text).replace(/\/\/[^\s/"]*@/g, `//${OMITTED}@`);
-  const isCommand = /cmd|command|shortMessage/i.test(field);
-  return isCommand ? masked.replace(/ --?[a-z].*/is, ` ${OMITTED}`) : masked;
-}
-
 /** The name of a setting that holds a credential. `max_tokens` and `key` are none. */
-const SETTING =
-  "([\\w-]{0,60}(?:passw(?:or)?d|passphrase|pwd|secret|token|" +
-  "(?:api|auth|access|account|private|secret).?key))";
+const SETTING_WORD =
+  "passw(?:or)?d|passphrase|pwd|secret|token|jwt|" +
+  "(?:api|auth|access|account|private|secret|signing|encryption).?key";
+const SETTING = `(?<name>[\\w-]{0,60}(?:${SETTING_WORD}))`;
+/** A field with a quoted value, which can also be a header. */
+const FIELD = `(?<name>[\\w-]{0,60}(?:${SETTING_WORD}|cookie|authorization)|pass)`;
 const QUOTED = `"(?:[^"\\\\\\n]|\\\\.)+"?|'(?:[^'\\\\\\n]|\\\\.)+'?`;
-/** `name=value` of a connection string or a command, `--name value`, and `{ name: "value" }`. */
-const SETTINGS = /* @__PURE__ */ [
-  `((?<![\\w-])${SETTING} ?= ?)(${QUOTED}|[^\\s"';&]+)`,
-  `((?<![\\w-])--${SETTING} )(${QUOTED}|[^\\s-]\\S{3,})`,
-  `((?<=^|[{,\\n])[ \\t]{0,40}["']?${SETTING}["']?: ?)(${QUOTED})`,
-].map((source) => new RegExp(source, "gi"));
-/** The short options with which common clients take a password. */
-const CLIENT_PASSWORD =
-  /((?:mysql|mariadb).{0,500}? -p|redis-cli.{0,500}? -a |curl.{0,500}? (?:-u|--user) \S*?:)\S+/g;
-const AUTHORIZATION = /(\bBearer |\bAuthorization\W{1,4}(?:Basic|Token) )([\w.~+/=-]{8,})/gi;
+/** Tells a secret from the next word of a sentence. */
+const NO_WORD = `(?![A-Za-z][a-z]*[.,:]?(?:\\s|$))`;
 
-/** Masks the credentials in the text of any error that is stored. */
-export function withoutCredentials(text: string): string {
-  return SETTINGS.reduce(
-    (masked, setting) => masked.replace(setting, maskSetting),
-    withoutUrlSecrets(text).replace(CLIENT_PASSWORD, `$1${OMITTED}`),
-  ).replace(AUTHORIZATION, (whole, start, value) =>
-    /^[A-Z]?[a-z]+\.?$/.test(value) ? whole : start + OMITTED,
+/** Each form is the text before a secret, and the secret. Neither has a numbered group. */
+const FORMS = /* @__PURE__ */ [
+  // A URL's password. One with a slash makes the URL invalid, so that an error quotes it.
+  [`(?<!/)//[^\\s/":[]{0,200}:`, `[^\\s/"]+(?=@)|(?!\\d+[/?#])[^\\s"@]{1,200}(?=@)`],
+  // A token in place of a URL's user.
+  ["//", `[\\w.~%-]{20,}(?=(?::|:\\[\\w+\\])?@)`],
+  [`(?<![\\w-])${SETTING} ?= ?`, `${QUOTED}|[^\\s"';&]+`],
+  [`(?<![\\w-])--${SETTING} `, `${QUOTED}|[^\\s-]\\S{3,}`],
+  [`(?<=^|[{,\\n])[ \\t]{0,40}["']?${FIELD}["']?: ?`, QUOTED],
+  // JSON inside JSON, a header, and a line of YAML.
+  [`\\\\"${FIELD}\\\\": ?\\\\"`, `[^"\\\\\\n]+`],
+  [`(?<![\\w-]|Unexpected )${SETTING}: `, `(?=[\\w.~+/=-]{0,80}\\d)[^\\s"',;]{8,}`],
+  ["\\bCookie: ", `[\\w.-]+=[^\\n"']*`],
+  ["\\b[Bb]earer |\\bAuthorization\\W{1,4}(?:Basic|Token) ", `${NO_WORD}[\\w.~+/=-]{8,}`, "g"],
+  ["\\bAuthorization: ", `(?=[\\w.~+/=-]{0,80}\\d)[\\w.~+/=-]{8,}`],
+  // The short options with which common clients take a password.
+  ["(?:mysql|mariadb).{0,500}? -p|redis-cli.{0,500}? -a ", "\\S+", "g"],
+  ["curl.{0,500}? (?:-u|--user) \\S{0,200}?:", "\\S+", "g"],
+  // The details of PostgreSQL. A failing row has every column, without its name.
+  [`\\bKey \\((?:[\\w", ]{0,200}, )?"?${SETTING}\\b[\\w", ]{0,200}\\)=\\(`, ".{1,2000}(?=\\))"],
+  ["\\bFailing row contains \\(", ".+?(?=\\)\\.|$)", "gm"],
+].map(
+  ([start, secret, flags = "gi"]) => new RegExp(`(?<start>${start})(?<secret>${secret})`, flags),
+);
+const PARAMETER = /([?&#;]([\w.%[\]-]{1,100})=)([^\s&"#?;]+)/g;
+/** The values that are missing, or already masked. */
+const NO_SECRET = /^["']?((undefined|null)(?![\w-]|, )|\[omitted\]|\[redacted\])/;
+
+/** Replaces each credential in a text with `mask`. */
+export function withoutCredentials(text: string, mask = OMITTED): string {
+  if (!/[ :=]/.test(text)) return text;
+  const maskForm = (whole: string, ...match: unknown[]): string => {
+    const { start, secret = "", name = "" } = match.at(-1) as Record<string, string>;
+    if (PLAIN_NAME.test(name) || NO_SECRET.test(secret)) return whole;
+    const quote = /^["']/.exec(secret)?.[0] ?? "";
+    return start + quote + mask + quote;
+  };
+  return FORMS.reduce((masked, form) => masked.replace(form, maskForm), text).replace(
+    PARAMETER,
+    (whole, start, name, value) => (isSecretParameter(name, value) ? start + mask : whole),
   );
 }
 
-function maskSetting(whole: string, start: string, name: string, value: string): string {
-  if (PLAIN_NAME.test(name) || /^(undefined\b|null\b|\[omitted\])/.test(value)) return whole;
-  const quote = /^["']/.exec(value)?.[0] ?? "";
-  return start + quote + OMITTED + quote;
-}
-
-/** The message without the password of a URL, or the parameters that are credentials. */
-const withoutUrlSecrets = (message: string): string =>
-  message
-    .replace(/(?<=\/\/[^\s/":@]*:)[^\s/"]*(?=@)/g, OMITTED)
-    .replace(/([?&#;]([\w.%[\]-]{1,100})=)([^\s&"#?;]+)/g, (parameter, start, name, value) =>
-      isSecretParameter(name.replace(/(\]|%5D)$/i, ""), value) ? start + OMITTED : parameter,
-    );
-
-function isSecretParameter(name: string, value: string): boolean {
+function isSecretParameter(key: string, value: string): boolean {
+  const name = key.replace(/(\]|%5D)$/i, "");
+  if (NO_SECRET.test(value)) return false;
   if (isCredentialName(name) || /signature$/i.test(name)) return true;
   if (PARAMETER_NAME.test(name) && !PLAIN_NAME.test(name)) return true;
   // A long `code` is that of OAuth or of an Azure function, and a short one that of a country.
   if (name === "code") return value.length >= 16;
   // The value can be an encoded URL with parameters of its own.
   const inner = value.replace(/%3F|%26/gi, "&").replace(/%3D/gi, "=");
-  return inner !== value && withoutUrlSecrets(inner) !== inner;
+  return inner !== value && withoutCredentials(inner) !== inner;
 }

@@ -2,13 +2,7 @@
 // have the same class and fields. `thrown.ts` stores errors for people, as text.
 
 import { JobSpecError } from "@mesh/jobs";
-import {
-  isCredentialName,
-  isRequest,
-  OMITTED,
-  redactErrorField,
-  withoutCredentials,
-} from "./credentials.ts";
+import { isPrivateField, OMITTED, withoutCredentials } from "./credentials.ts";
 import { ChildFailedError, PermanentError, StoreError } from "./errors.ts";
 
 export type ErrorClass = abstract new (...values: never[]) => unknown;
@@ -34,8 +28,6 @@ const MAX_BYTES = 256 * 1024;
 const MAX_DEPTH = 8;
 /** The levels of a private field that keep their shape, so that `config.headers.x` can be read. */
 const PRIVATE_DEPTH = 2;
-/** Handlers match the text of these fields, so it loses only the credentials in its URLs. */
-const TEXT_FIELDS = ["", "name", "message", "stack", "code"];
 /** An error can lead to a socket, and from there to much of the process. */
 const MAX_VALUES = 5_000;
 
@@ -123,8 +115,7 @@ function encodeError(thrown: unknown, classes: ErrorClasses) {
   ): Encoded => {
     if (value === null || typeof value === "boolean") return value;
     if (typeof value === "string" && hidden > 0) return key === "method" ? value : OMITTED;
-    if (typeof value === "string")
-      return TEXT_FIELDS.includes(key) ? withoutCredentials(value) : redactErrorField(value, key);
+    if (typeof value === "string") return withoutCredentials(withoutOptions(value, key));
     if (typeof value === "number") return Number.isFinite(value) ? value : ["number", `${value}`];
     if (typeof value === "bigint") return ["bigint", `${value}`];
     const isCut = path.includes(value) || path.length > MAX_DEPTH || ++count > MAX_VALUES;
@@ -138,7 +129,7 @@ function encodeError(thrown: unknown, classes: ErrorClasses) {
         typeof name === "string" ? [name, inner(item, name)] : [inner(name), inner(item)],
       ]);
     if (value instanceof Date) return ["date", `${value.getTime()}`];
-    if (Buffer.isBuffer(value)) return ["buffer", value.toString("base64")];
+    if (Buffer.isBuffer(value)) return ["buffer", maskedBytes(value).toString("base64")];
     if (Array.isArray(value)) return ["array", value.map((item) => inner(item))];
     if (value instanceof Set) return ["set", [...value].map((item) => inner(item))];
     if (value instanceof Map) return ["map", entries()];
@@ -155,6 +146,14 @@ function encodeError(thrown: unknown, classes: ErrorClasses) {
   return { error: encode(thrown, "", [], 0), lostClass };
 }
 
+/** Any option of a command can be a secret. */
+const withoutOptions = (text: string, field: string): string =>
+  /cmd|command|shortMessage/i.test(field) ? text.replace(/ --?[a-z].*/is, ` ${OMITTED}`) : text;
+
+/** The output of a command, or the body of a response. Latin-1 keeps every other byte. */
+const maskedBytes = (bytes: Buffer): Buffer =>
+  Buffer.from(withoutCredentials(bytes.toString("latin1")), "latin1");
+
 function lostClassOf(value: object, classes: ErrorClasses): LostClass | undefined {
   const name = unknownClassOf(value, classes);
   if (name === undefined) return undefined;
@@ -167,12 +166,11 @@ function lostClassOf(value: object, classes: ErrorClasses): LostClass | undefine
 
 /** Handlers choose their path by a response's headers, and by fields such as `_tag` and `_data`. */
 function isPrivate(field: string, value: unknown): boolean {
-  const name = field.replace(/^_+|.*rate-?limit-.*/i, "");
   const isMap = typeof value === "object" && value !== null && !Array.isArray(value);
   // An instance in such a field is the internal state of a library, such as a socket.
   if (isMap && field.startsWith("_") && classOf(value).name !== "Object") return true;
   if (isMap && /^(response)?headers$/i.test(field)) return false;
-  return isCredentialName(name) || isRequest(name, value);
+  return isPrivateField(field.replace(/^_+/, ""), value);
 }
 
 /**

@@ -1,5 +1,5 @@
 import { fitText, MAX_MESSAGE_BYTES } from "@mesh/jobs/internal";
-import { isPrivateField, mayHoldSecret, OMITTED, withoutCredentials } from "./credentials.ts";
+import { mayBePrivateField, mayHoldSecret, OMITTED, withoutCredentials } from "./credentials.ts";
 
 /** An error can have an `exitCode` of its own, for the rules of a `failurePolicy`. */
 export function exitCodeOf(error: unknown, fallback = 1): number {
@@ -66,7 +66,7 @@ function nestedLines(error: unknown, indent: string, seen: Set<unknown>): string
   const keys = keysOf(errors);
   const lines = keys
     .slice(0, MAX_ITEMS)
-    .flatMap((key) => visit(fieldOf(errors, key), `errors[${key}]: `, `${indent}  `));
+    .flatMap((key) => visit(fieldOf(errors, key), `errors[${masked(key)}]: `, `${indent}  `));
   if (keys.length > MAX_ITEMS) lines.push(`${indent}  ... ${keys.length - MAX_ITEMS} more errors`);
   if (typeof errors === "string") lines.push(`${indent}  errors: ${masked(errors)}`);
   const cause = fieldOf(error, "cause");
@@ -135,7 +135,8 @@ function nameOf(value: unknown): string {
 function fieldsOf(value: unknown, depth: number, omitted: readonly string[] = []): string {
   const keys = keysOf(value).filter((key) => !omitted.includes(key));
   const fields = keys.slice(0, MAX_ITEMS).map((key) => {
-    const text = isPrivateField(key) ? OMITTED : dataOf(fieldOf(value, key), depth);
+    const field = fieldOf(value, key);
+    const text = safely(() => mayBePrivateField(key, field)) ? OMITTED : dataOf(field, depth);
     return isArray(value) ? text : `${key}: ${text}`;
   });
   if (fields.length === 0) return "";
@@ -161,7 +162,7 @@ function framesOf(error: unknown): readonly string[] {
   // A message may have megabytes: only what can be kept is looked at.
   const calls = stack.slice(stack.startsWith(head) ? head.length : 0).slice(0, MAX_MESSAGE_BYTES);
   const frames = calls.split("\n").filter((line) => /^\s+at /.test(line));
-  return frames.length === 0 ? [] : [frames.slice(0, STACK_FRAMES).join("\n")];
+  return frames.length === 0 ? [] : [masked(frames.slice(0, STACK_FRAMES).join("\n"))];
 }
 
 /** Joins the parts within the limit: short ones stay whole, and long ones share the rest. */

@@ -1,16 +1,23 @@
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import type { HandlerContext } from "../../src/index.ts";
 import { errorFrom } from "../../src/model/stored-error.ts";
 import { headlineOf, messageOf } from "../../src/model/thrown.ts";
-import { createTestScheduler } from "../../src/testing.ts";
+import { FAILING, placesOf, spreadError } from "../contracts/credentials.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 
 const secrets = fc.stringMatching(/^[A-Za-z0-9_-]{12,40}$/).map((tail) => `s3${tail}`);
 
 const texts = fc.constantFrom<(secret: string) => string>(
   (secret) => `postgres://app:${secret}@db.example.com/shop`,
+  (secret) => `postgres://app:a/b#${secret}@db.example.com/shop`,
+  (secret) => `smtp://ada@example.com:${secret}@mail.example.com`,
+  (secret) => `git clone https://ghp_0000${secret}@example.com/shop.git`,
+  (secret) => `curl -H "X-Api-Key: ${secret}" https://api.example.com`,
+  (secret) => `curl -H "Cookie: theme=dark; id=${secret}"`,
+  (secret) => JSON.stringify({ body: JSON.stringify({ password: secret }) }),
+  (secret) => `Key (tenant, api_token)=(17, ${secret}) already exists.`,
+  (secret) => `Failing row contains (null, ${secret}).`,
+  (secret) => JSON.stringify({ headers: { cookie: `sid=${secret}`, authorization: secret } }),
   (secret) => `redis://:${secret}@cache:6379`,
   (secret) => `https://api.example.com/v1?page=2&access_token=${secret}`,
   (secret) => `host=db user=app password=${secret} dbname=shop`,
@@ -52,36 +59,32 @@ it("the text of an error has no planted secret", () => {
   );
 });
 
-it("a caught error is replayed without a planted secret", async () => {
-  await fc.assert(
-    fc.asyncProperty(secrets, texts, async (secret, textOf) => {
-      const text = textOf(secret);
-      const thrown = Object.assign(new Error(text), { config: { connectionString: text } });
-      const handler = async ({ step }: HandlerContext) => {
-        const caught = await step("read", () => Promise.reject(thrown)).catch((error) => error);
-        await step("later", () => {}, { delaySeconds: 60 });
-        return [caught.message, caught.config];
-      };
-      const test = createTestScheduler({ now: 0, work: { sync: { handler } } });
-      const job = await test.waitFor((await test.enqueue({ work: "sync" })).id);
-      expect(JSON.stringify(job.result)).toContain("[omitted]");
-      expect(JSON.stringify(job)).not.toContain(secret);
-    }),
+const ORDINARY = { tokenCount: 12, nextPageToken: "page-17", authorizationId: "auth_17" };
+
+it("an error keeps its ordinary fields on every path, and no planted secret", async () => {
+  const stores = fc.constantFrom(memoryStore, (now: () => number) =>
+    sqliteStore(":memory:", { now }),
   );
-});
-
-const SECRET_URL = "postgres://app:made-up-17@db.invalid/shop";
-
-it.each<[string, () => Promise<unknown>]>([
-  ["execFile", () => promisify(execFile)(process.execPath, ["-e", "process.exit(1)", SECRET_URL])],
-  ["fetch", () => fetch(SECRET_URL.replace("postgres", "https"))],
-])("the failure of %s shows its host, and not its password", async (_, call) => {
-  const test = createTestScheduler({ now: 0, work: { call } });
-  const job = await test.waitFor((await test.enqueue({ work: "call" })).id);
-  expect(job.message).toContain("app:[omitted]@db.invalid");
-  const messages = test.events.map(({ message }) => message);
-  expect(JSON.stringify([job, messages])).not.toContain("made-up-17");
-});
+  await fc.assert(
+    fc.asyncProperty(stores, secrets, texts, async (make, secret, textOf) => {
+      const text = textOf(secret);
+      const fields = { ...ORDINARY, missingHeaders: ["x-request-id"], max_tokens: 4096 };
+      const hidden = {
+        config: { connectionString: text },
+        output: Buffer.from(text),
+        apiKey: secret,
+      };
+      const fail = () =>
+        Promise.reject(Object.assign(new Error(`refused: ${text}`), fields, hidden));
+      const { texts, messages, given, search } = await spreadError(make, fail);
+      expect(placesOf(secret, texts)).toEqual([]);
+      expect(await search(secret)).toBe(0);
+      for (const id of FAILING) expect(messages[id], id).toContain("refused: ");
+      expect(given).toMatchObject({ replayed: fields, ofChild: ORDINARY, onFailed: ORDINARY });
+    }),
+    { numRuns: 20, endOnFailure: true },
+  );
+}, 120_000);
 
 it.each([
   'password authentication failed for user "app"',
@@ -99,10 +102,18 @@ it.each([
   "docker run -p8080:80 -u 1000:1000 -a stdout shop",
   "https://api.example.com/v1?page=2&code=DE",
   "git@example.com:shop/app.git",
+  "https://registry.example.com:8443/@mesh/jobs",
+  "ssh://git@example.com:22/shop",
+  "file:///C:/shop/node_modules/@mesh/jobs/index.js",
+  "password: must have 12 characters",
+  "Unexpected token: shop_2027",
+  "Authorization: required",
 ])("%s stays as it is, with its fields", (message) => {
   const error = Object.assign(new Error(message), { orderId: "order-17", attempt: 2 });
   expect(errorFrom(messageOf(error))).toMatchObject({ message, orderId: "order-17", attempt: 2 });
 });
+
+const SECRET_URL = "postgres://app:made-up-17@db.invalid/shop";
 
 it("masks a long message, whose stack keeps its frames", () => {
   const text = messageOf(new Error(`${SECRET_URL} ${"a=b: ".repeat(1_000_000)}`));
