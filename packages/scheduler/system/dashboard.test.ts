@@ -1,5 +1,6 @@
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, defineWork } from "../src/index.ts";
+import { dashboardCredentialsContract } from "../test/contracts/dashboard-credentials.ts";
 import { jobListContract, jobListVolumeContract } from "../test/contracts/job-list.ts";
 import { largeInputContract } from "../test/contracts/large-inputs.ts";
 import { noWorkerContract } from "../test/contracts/no-worker.ts";
@@ -13,6 +14,7 @@ import { postgresFixture } from "./postgres-fixture.ts";
 for (const contract of [
   overviewContract,
   overviewVolumeContract,
+  dashboardCredentialsContract,
   jobListContract,
   jobListVolumeContract,
   queueFilterContract,

@@ -209,8 +209,7 @@ export function selectionOf({ store, redactor }: Runtime, filter: ResolvedFilter
     const state = stateOf(record);
     return waiting === "queued" ? state !== "snoozed" : state === waiting;
   };
-  // The store matches hidden fields too, which would show in how far a search gets.
-  const searchHint = redactor ? undefined : filter.search && hintOf(filter.search);
+  const searchHint = filter.search && hintOf(filter.search);
   const parent = filter.parent === undefined ? undefined : { id: filter.parent };
   const namespace = (unique ?? parent) === undefined ? filter.namespace : namespaceOf(filter);
   const optional = { parent, works, due: isDue === undefined ? undefined : { isDue, at: now } };

@@ -14,6 +14,7 @@ import {
   type JobPosition,
   type JobScan,
   MAX_LIST_BYTES,
+  type ManageStore,
   oversizeOf,
   type ScannedJobs,
 } from "../stores/listing.ts";
@@ -22,6 +23,7 @@ import { namespaceOf } from "../validation/input.ts";
 import type { JobsFilter, PageStart, ResolvedFilter, Selection } from "./filter.ts";
 import { formatPageStart, parseCursor, parsePageStart, selectionOf } from "./filter.ts";
 import { jobRow, type Naming } from "./job-page.ts";
+import { scanMasked } from "./masked-search.ts";
 import { resolveFilter } from "./queue-names.ts";
 import { type JobDetails, type JobReports, jobDetails } from "./views.ts";
 
@@ -77,6 +79,7 @@ export async function listJobs(runtime: Runtime, query: JobsQuery): Promise<Jobs
   const { limit = 100, includeProgress } = query;
   const { records, next, skip = 0 } = await findPage(runtime, { ...query, limit });
   const progress = includeProgress ? await runtime.store.jobData.progress(records) : undefined;
+  await runtime.redactor?.prepare(records, "results");
   const items: JobsPage["items"][number][] = [];
   // Each record is released once it is parsed, so that the page is not in memory twice.
   for (let record = records.shift(); record !== undefined; record = records.shift()) {
@@ -199,7 +202,7 @@ async function findHolders(
   const keys = works.map((work) => ({ work, uniqueKey }));
   if (keys.length === 0) return [];
   const found = await store.flow.findByKey(keys);
-  await redactor?.prepare(found);
+  await redactor?.prepare(found, "errors");
   return found
     .filter((job) => isInScan(job, scan) && matches(job))
     .sort((a, b) => b.createdAt - a.createdAt);
@@ -210,7 +213,7 @@ const BEFORE_NEWEST: JobPosition = { createdAt: Date.UTC(9999, 0), namespace: "z
 
 async function scanJobs(
   runtime: Runtime,
-  { cursor, limit }: FindQuery,
+  { cursor, limit, search, error }: FindQuery,
   { scan, matches }: Selection,
   { maxJobs, ...bounds }: FindOptions,
 ): Promise<FoundJobs> {
@@ -220,11 +223,18 @@ async function scanJobs(
   let jobsLeft = maxJobs ?? size + EXTRA_CANDIDATES;
   let bytesLeft = MAX_BYTES;
   const isPage = Number.isFinite(limit) && !bounds.isBulk;
+  const { store, redactor } = runtime;
+  const read = async (part: JobScan): Promise<ScannedJobs> => {
+    if (redactor && search !== undefined) return scanMasked(store.manage, redactor, part);
+    const scanned = await store.manage.scan(part);
+    // A bulk change shows nothing of its Jobs.
+    if (!bounds.isBulk || error !== undefined) await redactor?.prepare(scanned.records, "errors");
+    return scanned;
+  };
   while (size > 0) {
     const query = { ...scan, order: "desc", ...bounds, after, limit: size } as const;
     let [count, bytes] = [0, 0];
-    for await (const { records, next } of scanInParts(runtime.store, query)) {
-      await runtime.redactor?.prepare(records);
+    for await (const { records, next } of scanInParts(read, query)) {
       found.push(...records.filter(matches));
       count += records.length;
       bytes += sumOf(records, lengthOf);
@@ -242,12 +252,15 @@ async function scanJobs(
 }
 
 /** Continues a scan that the store has cut by size, until its `oversizeOf` reaches that bound. */
-async function* scanInParts(store: InternalStore, query: JobScan): AsyncGenerator<ScannedJobs> {
+async function* scanInParts(
+  scan: ManageStore["scan"],
+  query: JobScan,
+): AsyncGenerator<ScannedJobs> {
   let { after, limit } = query;
   let left = limit;
   let oversize = 0;
   for (;;) {
-    const { records, next } = await store.manage.scan({ ...query, after, limit });
+    const { records, next } = await scan({ ...query, after, limit });
     const end = records.findIndex((record) => {
       oversize += oversizeOf(record);
       return oversize >= MAX_LIST_BYTES;

@@ -1,7 +1,8 @@
-// Masks the fields of the `redact` option in data, and their values in free text such as errors.
+// Masks credentials and the fields of the `redact` option in data, and their values in free text.
 
 import { inspect } from "node:util";
 import { groupBy } from "../model/collections.ts";
+import { isCredential, REDACTED as MASK, withoutCredentials } from "../model/credentials.ts";
 import type { Scrub } from "../model/values.ts";
 
 /** Returns a copy of a JSON value without hidden fields and their values. */
@@ -11,20 +12,45 @@ export type Mask = (value: unknown) => unknown;
 const MAX_DEPTH = 64;
 
 /**
- * Returns a function that makes a `Mask` which knows the values hidden in its `sources`. A field is
- * a name or the dotted end of a path. Letter case and array indexes do not count.
+ * Returns a function that makes a `Mask` which knows the values hidden in its `sources`, and other
+ * `secrets`. A field is a name or the dotted end of a path, and is shown if it starts with `!`.
+ * Letter case and array indexes do not count.
  */
-export function maskFactory(fields: readonly string[]): (sources: readonly unknown[]) => Mask {
-  // `input.password` may be meant from the Job's root, and must not silently hide nothing.
-  const paths = [
-    ...new Set(
-      fields.flatMap((field) => [field, field.replace(/^(?:input|result|progress)\./i, "")]),
-    ),
-  ];
-  const endings = paths.map((path) => `.${path.toLowerCase()}`);
-  const isHidden = (path: string): boolean => endings.some((ending) => path.endsWith(ending));
-  const withoutAssignments = assignmentScrubber(paths);
+export function maskFactory(
+  fields: readonly string[],
+): (sources: readonly unknown[], secrets?: readonly string[]) => Mask {
+  const { hiddenPaths, isHidden, isShown } = rulesOf(fields);
+  const secretsIn = secretFinder(fields);
+  const withoutAssignments = assignmentScrubber(hiddenPaths);
 
+  const copy = (scrub: Scrub, value: unknown, path: string, depth: number): unknown => {
+    if (depth > MAX_DEPTH) return MASK;
+    if (typeof value === "number") return scrub(String(value)) === MASK ? MASK : value;
+    if (typeof value === "string") {
+      const parsed = embeddedJson(value);
+      const json = parsed && JSON.stringify(copy(scrub, parsed, path, depth + 1));
+      if (json?.includes(MASK)) return json;
+      return isShown(path) || parsed ? scrub(value) : withoutCredentials(scrub(value), MASK);
+    }
+    if (typeof value !== "object" || value === null) return value;
+    if (Array.isArray(value)) return value.map((item) => copy(scrub, item, path, depth + 1));
+    return Object.fromEntries(
+      Object.entries(value).map(([name, item]) => [
+        withoutCredentials(scrub(name), MASK),
+        isHidden(value, name, path) ? MASK : copy(scrub, item, pathTo(path, name), depth + 1),
+      ]),
+    );
+  };
+
+  return (sources, secrets = []) => {
+    const withoutValues = valueScrubber(new Set([...secretsIn(sources), ...secrets]));
+    return (value) => copy((text) => withoutAssignments(withoutValues(text)), value, "", 0);
+  };
+}
+
+/** Returns a function that lists the strings and numbers in the hidden fields of a JSON value. */
+export function secretFinder(fields: readonly string[]): (value: unknown) => readonly string[] {
+  const { isHidden } = rulesOf(fields);
   /** `path` is undefined inside a hidden field. */
   const collect = (
     found: Set<string>,
@@ -33,44 +59,60 @@ export function maskFactory(fields: readonly string[]): (sources: readonly unkno
     depth: number,
   ): void => {
     const inner = embeddedJson(value) ?? value;
-    if (path === undefined && (typeof value === "string" || typeof value === "number"))
+    if (path === undefined && (typeof value === "string" || typeof value === "number")) {
       found.add(String(value));
+      // An error can quote the token of a header without its scheme.
+      found.add(String(value).replace(/^(Bearer|Basic) /i, ""));
+    }
     if (typeof inner !== "object" || inner === null || depth > MAX_DEPTH) return;
     if (Array.isArray(inner)) {
       for (const item of inner) collect(found, item, path, depth + 1);
       return;
     }
-    for (const name of Object.keys(inner)) {
-      const next = path === undefined ? path : pathTo(path, name);
-      const item: unknown = Reflect.get(inner, name);
-      collect(found, item, next && isHidden(next) ? undefined : next, depth + 1);
+    for (const [name, item] of Object.entries(inner)) {
+      const isInside = path === undefined || isHidden(inner, name, path);
+      collect(found, item, isInside ? undefined : pathTo(path, name), depth + 1);
     }
   };
-
-  const copy = (scrub: Scrub, value: unknown, path: string, depth: number): unknown => {
-    if (isHidden(path) || depth > MAX_DEPTH) return MASK;
-    if (typeof value === "number") return scrub(String(value)) === MASK ? MASK : value;
-    if (typeof value === "string") {
-      const parsed = embeddedJson(value);
-      const json = parsed && JSON.stringify(copy(scrub, parsed, path, depth + 1));
-      return json?.includes(MASK) ? json : scrub(value);
-    }
-    if (typeof value !== "object" || value === null) return value;
-    if (Array.isArray(value)) return value.map((item) => copy(scrub, item, path, depth + 1));
-    return Object.fromEntries(
-      Object.entries(value).map(([name, item]) => [
-        scrub(name),
-        copy(scrub, item, pathTo(path, name), depth + 1),
-      ]),
-    );
-  };
-
-  return (sources) => {
+  return (value) => {
     const found = new Set<string>();
-    collect(found, sources, "", 0);
-    const withoutValues = valueScrubber(found);
-    return (value) => copy((text) => withoutAssignments(withoutValues(text)), value, "", 0);
+    collect(found, value, "", 0);
+    return [...found];
   };
+}
+
+function rulesOf(fields: readonly string[]) {
+  const hiddenPaths = pathsOf(fields.filter((field) => !field.startsWith("!")));
+  const isListed = matcherOf(hiddenPaths);
+  const isShown = matcherOf(pathsOf(fields.flatMap((field) => /^!(.*)/s.exec(field)?.[1] ?? [])));
+  /** `path` is that of the parent. */
+  const isHidden = (parent: object, name: string, path: string): boolean => {
+    const own = pathTo(path, name);
+    if (isListed(own)) return true;
+    return !isShown(own) && isCredential(labelOf(parent, name), Reflect.get(parent, name));
+  };
+  return { hiddenPaths, isHidden, isShown };
+}
+
+/** In a list of variables or headers, a `value` has its name beside it. */
+function labelOf(
+  parent: { readonly name?: unknown; readonly key?: unknown },
+  field: string,
+): string {
+  const label = field === "value" ? (parent.name ?? parent.key) : field;
+  return typeof label === "string" ? label : field;
+}
+
+/** `input.password` may be meant from the Job's root, and must not silently hide nothing. */
+const pathsOf = (fields: readonly string[]): readonly string[] => [
+  ...new Set(
+    fields.flatMap((field) => [field, field.replace(/^(?:input|result|progress)\./i, "")]),
+  ),
+];
+
+function matcherOf(paths: readonly string[]): (path: string) => boolean {
+  const endings = paths.map((path) => `.${path.toLowerCase()}`);
+  return (path) => endings.some((ending) => path.endsWith(ending));
 }
 
 const pathTo = (path: string, name: string): string => `${path}.${name.toLowerCase()}`;
@@ -84,8 +126,6 @@ function embeddedJson(value: unknown): object | undefined {
     return undefined;
   }
 }
-
-const MASK = "[redacted]";
 
 /** Shorter values occur in any text by chance. */
 const MIN_LENGTH = 3;
@@ -177,6 +217,7 @@ const ON_ONE_LINE = { breakLength: Infinity, maxStringLength: Infinity };
 
 /** Masks the value of `name=value`, `name: value` and `"name":"value"`. */
 function assignmentScrubber(names: readonly string[]): Scrub {
+  if (names.length === 0) return (text) => text;
   const escaped = names.map((name) => name.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&"));
   const label = new RegExp(String.raw`(?<!\w)(?:${escaped.join("|")})\\?["']? ?[:=][ \t]*`, "gi");
   return (text) => {

@@ -1,32 +1,44 @@
+// A secret that is hidden in one place of a Job can recur in its errors, logs and result. So can
+// those of the Jobs whose errors it has seen: its children, or the Job whose `onFailed` it is.
+
 import { groupBy } from "../model/collections.ts";
-import { storedState } from "../model/job-state.ts";
-import { type JobRecord, keyText } from "../model/records.ts";
-import { decodeOutcome, type Scrub } from "../model/values.ts";
+import { factsOf, storedState, type WorkState } from "../model/job-state.ts";
+import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
+import type { Scrub } from "../model/values.ts";
 import type { Redactor } from "../runtime/context.ts";
-import type { JobDataEntry } from "../stores/job-data.ts";
+import { loadableBatches } from "../stores/batches.ts";
 import type { InternalStore } from "../stores/store.ts";
-import { type Mask, maskFactory } from "./mask.ts";
+import { type Mask, maskFactory, secretFinder } from "./mask.ts";
 
 type JsonColumns = Pick<JobRecord, "spec" | "result" | "history">;
 
+/** The hidden values outside a Job's own row. */
+interface Prepared {
+  readonly secrets: readonly string[];
+  /** False if the Job was prepared only for its errors. */
+  readonly isWhole: boolean;
+}
+
 export function createRedactor(fields: readonly string[], store: InternalStore): Redactor {
   const maskFor = maskFactory(fields);
-  const reports = new WeakMap<JobRecord, readonly Pick<JobDataEntry, "value">[]>();
-  const maskOf = (record: JobRecord, entries = reports.get(record) ?? []): Mask => {
-    const outcomes = [record.result, ...entries.map(({ value }) => value)];
-    return maskFor([
-      JSON.parse(record.spec).input,
-      ...outcomes.map((json) => decodeOutcome(json).value),
-    ]);
+  const secretsIn = secretFinder(fields);
+  const prepared = new WeakMap<JobRecord, Prepared>();
+  const maskOf = (record: JobRecord): Mask =>
+    maskFor(dataOf(record), prepared.get(record)?.secrets);
+  const prepare = async (records: readonly JobRecord[], isWhole: boolean): Promise<void> => {
+    const secretsOf = await readSecrets(store, secretsIn, { records, isWhole });
+    // The memory store gives the same record to concurrent requests.
+    for (const record of records.filter((job) => isWhole || !prepared.get(job)?.isWhole))
+      prepared.set(record, { secrets: secretsOf(record), isWhole });
   };
   return {
-    async prepare(records) {
-      const ended = records.filter(({ history, result }) => history ?? result);
-      if (ended.length === 0) return;
-      const byJob = groupBy(await store.jobData.values(ended), keyText);
-      for (const record of ended) reports.set(record, byJob.get(keyText(record)) ?? []);
-    },
+    prepare: (records, shown) =>
+      prepare(
+        records.filter((job) => hasText(job) || (shown === "results" && job.result !== undefined)),
+        shown === "results",
+      ),
     job(record) {
+      const { isWhole = false } = prepared.get(record) ?? {};
       let columns: JsonColumns | undefined;
       const read = (): JsonColumns => {
         columns ??= maskColumns(record, maskOf(record));
@@ -38,7 +50,7 @@ export function createRedactor(fields: readonly string[], store: InternalStore):
           return read().spec;
         },
         get result() {
-          return read().result;
+          return isWhole ? read().result : undefined;
         },
         get history() {
           return read().history;
@@ -46,12 +58,14 @@ export function createRedactor(fields: readonly string[], store: InternalStore):
       };
     },
     textOf: (record) => maskOf(record) as Scrub,
-    entries(record, entries) {
-      const mask = maskOf(record, entries);
+    async entries(record, entries) {
+      if (entries.length > 0) await prepare([record], true);
+      const mask = maskOf(record);
       return entries.map((entry) => {
         const stored = JSON.parse(entry.value);
         for (const line of stored.lines ?? []) line.text = mask(line.text);
-        const value = JSON.stringify({ ...stored, value: mask(stored.value) });
+        const tasks = maskTasks(stored.tasks, mask);
+        const value = JSON.stringify({ ...stored, tasks, value: mask(stored.value) });
         return { ...entry, name: mask(entry.name) as string, value };
       });
     },
@@ -62,18 +76,99 @@ export function createRedactor(fields: readonly string[], store: InternalStore):
   };
 }
 
+/** Whether an attempt has left an error or the reason for a snooze. */
+const hasText = ({ history = "" }: JobRecord): boolean => /"(message|reason)":/.test(history);
+
+const dataOf = ({ spec, result = "{}" }: JobRecord): readonly unknown[] => [
+  JSON.parse(spec).input,
+  JSON.parse(result).value,
+];
+
 function maskColumns(record: JobRecord, mask: Mask): JsonColumns {
   const spec = JSON.parse(record.spec);
-  const { value, error } = decodeOutcome(record.result);
+  const outcome = JSON.parse(record.result ?? "{}");
+  const result = { ...outcome, value: mask(outcome.value), error: mask(outcome.error) };
+  return {
+    spec: JSON.stringify({ ...spec, input: mask(spec.input) }),
+    result: record.result && JSON.stringify(result),
+    history: hasText(record) ? maskHistory(record, mask) : record.history,
+  };
+}
+
+function maskHistory(record: JobRecord, mask: Mask): string {
   const state = storedState(record);
-  const tasks = state.tasks?.map((task) => ({ ...task, message: mask(task.message) }));
   const snooze = state.job?.snooze;
   const job = snooze
     ? { ...state.job, snooze: { ...snooze, reason: mask(snooze.reason) } }
     : state.job;
-  return {
-    spec: JSON.stringify({ ...spec, input: mask(spec.input) }),
-    result: record.result && JSON.stringify({ value: mask(value), error: mask(error) }),
-    history: record.history && JSON.stringify({ ...state, job, tasks }),
+  return JSON.stringify({ ...state, job, tasks: maskTasks(state.tasks, mask) });
+}
+
+const maskTasks = (tasks: WorkState["tasks"] | undefined, mask: Mask): unknown =>
+  tasks?.map((task) => ({ ...task, message: mask(task.message) }));
+
+/** What one Job has of hidden values, and the Jobs whose errors it may quote. */
+interface Holder {
+  readonly secrets: readonly string[];
+  readonly quoted: readonly JobKey[];
+}
+
+/** How many Jobs are in memory at a time. */
+const BATCH = 500;
+
+/** Reads the Jobs one generation at a time, so that the statements do not grow with a list. */
+async function readSecrets(
+  store: InternalStore,
+  secretsIn: (value: unknown) => readonly string[],
+  { records, isWhole }: { readonly records: readonly JobRecord[]; readonly isWhole: boolean },
+): Promise<(job: JobKey) => readonly string[]> {
+  const holders = new Map<string, Holder>();
+  const read = async (jobs: readonly JobRecord[], isShown: boolean): Promise<JobKey[]> => {
+    if (jobs.length === 0) return [];
+    const values = groupBy(await store.jobData.values(jobs), keyText);
+    const valuesOf = (job: JobKey) => values.get(keyText(job))?.map(({ value }) => value) ?? [];
+    const parents = jobs.filter(
+      (job) =>
+        valuesOf(job).some((value) => value.startsWith('{"value":{"call":')) &&
+        ((isShown && isWhole) || !namesEachChild(job)),
+    );
+    const failed = parents.length === 0 ? [] : await store.jobData.failedChildren(parents);
+    const children = groupBy(failed, ({ namespace, parentId: id }) => keyText({ namespace, id }));
+    return jobs.flatMap((job) => {
+      const own = valuesOf(job).map((json) => JSON.parse(json).value);
+      const secrets = secretsIn([...dataOf(job), ...own]);
+      const quoted = [...namedJobs(job), ...(children.get(keyText(job)) ?? [])];
+      holders.set(keyText(job), { secrets, quoted });
+      return quoted;
+    });
   };
+  for (let keys = await read(records, true); keys.length > 0; ) {
+    const unread = [...byKeyText(keys).values()].filter((key) => !holders.has(keyText(key)));
+    keys = [];
+    for (const batch of await loadableBatches(store, unread, BATCH))
+      keys = keys.concat(await read(await store.loadJobs(batch), false));
+  }
+  return (job) => {
+    const reached = new Set([holders.get(keyText(job))]);
+    for (const holder of reached)
+      for (const key of holder?.quoted ?? []) reached.add(holders.get(keyText(key)));
+    return [...reached].flatMap((holder) => holder?.secrets ?? []);
+  };
+}
+
+const messagesOf = (job: JobRecord): readonly string[] =>
+  storedState(job).tasks?.flatMap(({ message }) => message ?? []) ?? [];
+
+/** A handler that catches the errors of its children can quote any of them without its id. */
+const namesEachChild = (job: JobRecord): boolean =>
+  storedState(job).job?.snooze?.reason === undefined &&
+  messagesOf(job).every((message) => message.startsWith("ChildFailedError: "));
+
+/** A child that an error names may have been retried, so that it is no longer among the failed. */
+function namedJobs(job: JobRecord): readonly JobKey[] {
+  const children = messagesOf(job).flatMap((message) =>
+    Array.from(message.matchAll(/: the child (.+?) \(jobs\[/g), ([, id = ""]) => id),
+  );
+  const reported = job.run?.includes('"failure":') ? factsOf(job).failure?.id : undefined;
+  return children.concat(reported ?? []).map((id) => ({ namespace: job.namespace, id }));
 }

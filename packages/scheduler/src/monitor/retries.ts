@@ -40,7 +40,10 @@ export async function readRetryGroups(
     ({ count }) => count > 0,
   );
   const samples = await readSamples(monitor, found, maxJobs);
-  await runtime.redactor?.prepare(samples.flatMap(({ records }) => records));
+  await runtime.redactor?.prepare(
+    samples.flatMap(({ records }) => records),
+    "errors",
+  );
   const groups = samples.flatMap(({ work, count, window, records, isCut }) => {
     const countIsExact = !isCut && count < window;
     return groupsOf(runtime, records).map(

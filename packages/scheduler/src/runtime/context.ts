@@ -148,15 +148,18 @@ export interface Definitions {
   ): Promise<void>;
 }
 
-/** Makes copies for display and search without the fields of the `redact` option. */
+/** Makes copies for display and search without credentials and the fields of `redact`. */
 export interface Redactor {
-  /** Loads the Jobs' steps and progress, whose hidden values an error or a result may repeat. */
-  prepare(records: readonly JobRecord[]): Promise<void>;
+  /**
+   * Loads the hidden values that the Jobs' errors may repeat. The copy of a Job has a result only
+   * if the Job was prepared for that too.
+   */
+  prepare(records: readonly JobRecord[], shown: "errors" | "results"): Promise<void>;
   /** Redacts when the copy's text is first read, because most listed Jobs are only counted. */
   job(record: JobRecord): JobRecord;
   /** Returns a function that redacts an error of this Job. */
   textOf(record: JobRecord): Scrub;
-  entries(record: JobRecord, entries: readonly JobDataEntry[]): readonly JobDataEntry[];
+  entries(record: JobRecord, entries: readonly JobDataEntry[]): Promise<readonly JobDataEntry[]>;
   /** Takes and returns the JSON of a schedule's Job template. */
   template(json: string): string;
 }

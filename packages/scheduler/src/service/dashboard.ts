@@ -48,11 +48,6 @@ export function serviceHandler(
       more: [...LIST_ROUTES, ...queueRoutes(calls, onCancelled)],
     };
   };
-  if (redact.length === 0)
-    return pageHandler(
-      apiOf((runtime) => runtime),
-      authorize,
-    );
   // A GET route sees only redacted data. A POST route needs the real Job to retry or rerun it.
   const redactor = createRedactor(redact, store);
   const reader = apiOf((runtime) => ({
@@ -65,23 +60,26 @@ export function serviceHandler(
 }
 
 /** `manage.scan` is left out: its callers discard most Jobs, and redact only the rest. */
-function redactedStore(store: InternalStore, redactor: Redactor): InternalStore {
+export function redactedStore(store: InternalStore, redactor: Redactor): InternalStore {
   const { jobData, mailbox } = store;
-  const read: InternalStore["jobData"]["read"] = async (job) => {
+  const read: InternalStore["jobData"]["read"] = async (job, kind) => {
     const [stored] = await store.loadJobs([job]);
-    return stored ? redactor.entries(stored, await jobData.read(stored)) : [];
+    return stored ? redactor.entries(stored, await jobData.read(stored, kind)) : [];
   };
-  const redactAll = async (records: readonly JobRecord[]): Promise<readonly JobRecord[]> => {
-    await redactor.prepare(records);
+  const redactAll = (shown: "errors" | "results") => async (records: readonly JobRecord[]) => {
+    await redactor.prepare(records, shown);
     return records.map(redactor.job);
   };
   return {
     ...store,
-    loadJobs: (keys) => store.loadJobs(keys).then(redactAll),
-    listJobs: (filter) => store.listJobs(filter).then(redactAll),
+    loadJobs: (keys) => store.loadJobs(keys).then(redactAll("results")),
+    listJobs: (filter) => store.listJobs(filter).then(redactAll("errors")),
     async listRuns(filter) {
       const runs = await store.listRuns(filter);
-      await redactor.prepare(runs.flatMap(({ job }) => job ?? []));
+      await redactor.prepare(
+        runs.flatMap(({ job }) => job ?? []),
+        "errors",
+      );
       return runs.map((run) => ({ ...run, job: run.job && redactor.job(run.job) }));
     },
     listSchedules: async (filter) =>
@@ -93,7 +91,10 @@ function redactedStore(store: InternalStore, redactor: Redactor): InternalStore 
       ...mailbox,
       async loadJobs(...query) {
         const jobs = await mailbox.loadJobs(...query);
-        await redactor.prepare(jobs.map(({ record }) => record));
+        await redactor.prepare(
+          jobs.map(({ record }) => record),
+          "results",
+        );
         return jobs.map((job) => ({ ...job, record: redactor.job(job.record) }));
       },
     },
@@ -103,7 +104,7 @@ function redactedStore(store: InternalStore, redactor: Redactor): InternalStore 
       async progress(jobs) {
         const found = new Map<string, string>();
         for (const job of jobs) {
-          const entry = (await read(job)).find(({ kind }) => kind === "progress");
+          const [entry] = await read(job, "progress");
           if (entry !== undefined) found.set(keyText(job), entry.value);
         }
         return found;

@@ -33,10 +33,11 @@ export interface SchedulerOptions<W extends WorkByName = Handlers> {
   /** The dashboard's title; `Mesh` by default. */
   readonly title?: string | undefined;
   /**
-   * Fields of inputs, results, steps and progress that `handler` hides from display and search.
-   * Each is a name such as `password` or the end of a path such as `card.number`, in any case.
+   * Fields of inputs, results, steps and progress that `handler` hides from display and search,
+   * besides those that are named like credentials. Each is a name such as `pin` or the end of a
+   * path such as `card.number`, in any case. `!token` shows a field that is hidden by default.
    * Errors and logs are masked too: values of three or more characters, also as JSON or
-   * URL-encoded, and whatever follows such a name, as in `password=`.
+   * URL-encoded, and whatever follows a listed name, as in `pin=`.
    */
   readonly redact?: readonly string[] | undefined;
   /** Receives this scheduler's events. Without it, problems become process warnings. */
@@ -78,7 +79,10 @@ const fieldPath = satisfying(
   (value) =>
     typeof value === "string" &&
     value.length <= 200 &&
-    value.split(".").every((name) => /^(?!\d+$|\$$|\s)[^*[\],]+(?<!\s)$/.test(name)),
+    value
+      .replace(/^!/, "")
+      .split(".")
+      .every((name) => /^(?!\d+$|\$$|\s)[^*[\],]+(?<!\s)$/.test(name)),
   'a field name or path without wildcards or indexes, such as "password" or "card.number"',
 );
 

@@ -73,6 +73,8 @@ export interface JobDataStore {
   progress(jobs: readonly JobRecord[]): Promise<ReadonlyMap<string, string>>;
   /** The steps and progress of many Jobs. */
   values(jobs: readonly JobKey[]): Promise<readonly (JobKey & Pick<JobDataEntry, "value">)[]>;
+  /** The children of many Jobs that have failed or were cancelled. */
+  failedChildren(jobs: readonly JobKey[]): Promise<readonly (JobKey & { parentId: string })[]>;
   /**
    * Stores a step. Returns false if the Job has changed since it was read. A worker that takes over
    * the Job either makes this write fail or sees the step.

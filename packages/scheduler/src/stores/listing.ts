@@ -172,6 +172,8 @@ export interface JobScan {
   readonly hint?: string | undefined;
   readonly order: "asc" | "desc";
   readonly after?: JobPosition | undefined;
+  /** Where a search for `hint` ends, in place of the store's own bound: the `next` of `tally`. */
+  readonly end?: JobPosition | undefined;
   readonly limit: number;
   /** Only the Jobs of these handlers. */
   readonly works?: readonly string[] | undefined;
@@ -208,6 +210,13 @@ export function oversizeOf({ spec }: JobRecord): number {
   const bytes = spec.length * 3 > DEFAULT_INPUT_BYTES ? Buffer.byteLength(spec) : 0;
   return bytes > DEFAULT_INPUT_BYTES ? bytes : 0;
 }
+
+/** A Job above this size is large. A thousand smaller ones stay below `MAX_LIST_BYTES`. */
+export const LARGE_BYTES = 16 * 1024;
+
+/** Whether a scan returns the Job without searching it for `hint`, because of its size. */
+export const isUnsearched = (job: JobRecord, { isBulk }: JobScan): boolean =>
+  isBulk ? Buffer.byteLength(job.spec + (job.history ?? "")) > LARGE_BYTES : oversizeOf(job) > 0;
 
 /** Whether the Job meets the conditions of a scan, apart from its hint and position. */
 export function isInScan(job: JobRecord, query: Partial<JobScan>): boolean {

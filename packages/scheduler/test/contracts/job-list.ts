@@ -138,7 +138,7 @@ function redacting(make: MakeStore): void {
         throw new Error("s3cret-in and s3cret-step were refused");
       },
     });
-    const service = await serviceOn(make, { work: { login }, redact: ["password"] });
+    const service = await serviceOn(make, { work: { login } });
     const jobTemplate = { work: "login", input, backoffLimit: 0 };
     await service.scheduler.apply({ name: "nightly", schedule: "1 12 * * *", jobTemplate });
     await service.enqueue(2, (i) => ({ ...jobTemplate, id: i ? "good" : "bad" }));
@@ -166,9 +166,10 @@ function redacting(make: MakeStore): void {
       "schedules/nightly/why",
     ]) {
       const query = path.endsWith("why") ? { at: iso(clock.now) } : {};
-      expect(JSON.stringify(await get(path, query, connect({ redact: [] }))), path).toContain(
-        "s3cret",
-      );
+      expect(
+        JSON.stringify(await get(path, query, connect({ redact: ["!password"] }))),
+        path,
+      ).toContain("s3cret");
       expect(JSON.stringify(await get(path, query)), path).not.toContain("s3cret");
     }
     expect(await get("queue/jobs/good")).toMatchObject({

@@ -1,6 +1,7 @@
 import { groupBy } from "../../model/collections.ts";
 import { isBlocked } from "../../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
+import { hasFailed } from "../child-summaries.ts";
 import type { Edge, EdgeState, JobDataEntry, JobDataStore } from "../job-data.ts";
 import { statusAfterRemoval } from "../job-data.ts";
 import { entryOfDeleted, parentKeyOf, parentMayRun } from "../needed-outcomes.ts";
@@ -33,6 +34,13 @@ export function memoryJobData(tables: Tables, saveJobs: InternalStore["saveJobs"
         [...(data.get(keyText({ namespace, id }))?.values() ?? [])]
           .filter(({ kind }) => kind === "step" || kind === "progress")
           .map(({ value }) => ({ namespace, id, value })),
+      ),
+    failedChildren: async (keys) =>
+      keys.flatMap((parent) =>
+        jobs
+          .childrenOf(parent)
+          .filter(hasFailed)
+          .map(({ namespace, id }) => ({ namespace, id, parentId: parent.id })),
       ),
     writeStep: async (job, entry) => writeEntry(tables, job, entry),
     writeReport: async (job, entry) => void writeEntry(tables, job, entry, true),

@@ -82,6 +82,12 @@ export function jobDataStatements(dialect: SqlDialect) {
       join ${data} d on d.namespace = i."namespace" and d.id = i."id"
       where d.kind in ('step', 'progress')`,
 
+    failedChildren: `select j.namespace, j.id, j.parent_id as "parentId"
+      from ${rows(JOB_KEY)} i
+      join ${jobs} j ${indexedBy("jobs_children")}
+        on j.parent_id = i."id" and j.namespace = i."namespace"
+      where j.status in ('cancelled', 'failed')`,
+
     /**
      * Reads the progress of many Jobs. $1 has their namespaces and $2 their ids, as JSON arrays,
      * because SQLite would run a statement with a batch of rows once for each key.

@@ -44,6 +44,7 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
       return new Map(own.map((row) => [keyText(row), row.value]));
     },
     values: (keys) => byKeys(sql.values, keys),
+    failedChildren: (keys) => byKeys(sql.failedChildren, keys),
     writeStep: async (job, entry) => (await run(sql.writeStep, entryValues(job, entry))).length > 0,
     writeReport: async (job, entry) => void (await run(sql.writeReport, entryValues(job, entry))),
     async saveWithin(transaction, change) {

@@ -6,14 +6,12 @@ import { DEFAULT_INPUT_BYTES } from "../../model/input.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import { bytesOf } from "../../model/sizes.ts";
 import type { Row } from "../database.ts";
-import { MAX_LIST_BYTES } from "../listing.ts";
+import { LARGE_BYTES, MAX_LIST_BYTES } from "../listing.ts";
 import type { InternalStore } from "../store.ts";
 import { select } from "./builder.ts";
 import type { SqlDatabase } from "./dialect.ts";
 import { JOB_COLUMNS, JOB_KEY, jobOf, keyRows } from "./job-rows.ts";
 
-/** A Job above this size is large. A thousand smaller ones stay below `MAX_LIST_BYTES`. */
-export const LARGE_BYTES = 16 * 1024;
 /** The total size of large Jobs at which one read by key stops. */
 const READ_BYTES = 8 * 2 ** 20;
 

@@ -8,6 +8,7 @@ import {
   type JobFilter,
   type JobPosition,
   type JobScan,
+  LARGE_BYTES,
   type ManageStore,
   type StatusCount,
 } from "../listing.ts";
@@ -16,7 +17,6 @@ import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { jobOf } from "./job-rows.ts";
 import {
   COLUMNS_WITHOUT_ATTEMPTS,
-  LARGE_BYTES,
   LISTED_COLUMNS,
   PAGE_COLUMNS,
   readListed,
@@ -48,7 +48,8 @@ export function sqlManage(database: SqlDatabase): ManageStore {
     async scan(query) {
       if (await database.listing.isKnownEmpty?.(run, query)) return { records: [] };
       const source = await sourceOf(database, query);
-      const [row] = query.hint === undefined ? [] : await run(...endOfSearch(source, query));
+      const needsEnd = query.hint !== undefined && query.end === undefined;
+      const [row] = needsEnd ? await run(...endOfSearch(source, query)) : [query.end];
       const end = row as JobPosition | undefined;
       let records: readonly JobRecord[] = [];
       let { after } = query;

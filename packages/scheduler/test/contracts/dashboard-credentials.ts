@@ -1,0 +1,167 @@
+import fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import type { HandlerContext } from "../../src/index.ts";
+import { type MakeStore, serviceOn } from "../support/dashboard.ts";
+import { databaseOf } from "../support/internal-stores.ts";
+import { everyResponse, placesOf } from "./credentials.ts";
+
+const ORDINARY = {
+  max_tokens: 4096,
+  nextPageToken: "page-17",
+  idempotencyKey: "order-17",
+  missingHeaders: ["x-request-id"],
+  tokenCount: 12,
+  usage: { input_tokens: 700 },
+  headers: { accept: "text/csv" },
+  hasPassword: true,
+  secretName: "billing",
+  key: "reports/17.csv",
+  link: "https://shop.example:8443/@ada?page=2",
+};
+
+/** Data with a secret, and whether the secret is a whole field, which errors may then repeat. */
+const SHAPES: readonly (readonly [(secret: string) => object, boolean])[] = [
+  [(password) => ({ password }), true],
+  [(accessToken) => ({ accounts: [{ accessToken }] }), true],
+  [(secret) => ({ client_secret: secret, env: { STRIPE_API_KEY: secret } }), true],
+  [(secret) => ({ request: { headers: { Authorization: `Bearer ${secret}` } } }), true],
+  [(value) => ({ env: [{ name: "DB_PASS", value }] }), true],
+  [(apiKey) => ({ body: JSON.stringify({ apiKey }) }), true],
+  [(number) => ({ card: { number } }), true],
+  [(secret) => ({ database: `postgres://app:${secret}@db/shop` }), false],
+  [(secret) => ({ hooks: [`https://shop.example/hook?token=${secret}`] }), false],
+];
+
+const REDACT = ["card.number"];
+const PLACES = ["input", "step", "progress", "message", "result", "child", "grandchild"];
+
+export function dashboardCredentialsContract(name: string, make: MakeStore): void {
+  describe(`credentials in the dashboard on ${name}`, () => {
+    it.each(SHAPES)(
+      "no response or search has a planted secret, and other data survives (%#)",
+      (shape, isField) =>
+        fc.assert(
+          fc.asyncProperty(fc.stringMatching(/^s3[A-Za-z0-9_-]{12,30}$/), async (secret) => {
+            const data = (place: string) => ({ ...ORDINARY, ...shape(`${place}-${secret}`) });
+            const quote = (...places: string[]): string =>
+              places
+                .map((one) => (isField ? `${one}-${secret}` : JSON.stringify(data(one))))
+                .join(" ");
+            const inputs: unknown[] = [];
+            const main = async (context: HandlerContext) => {
+              inputs.push(context.input);
+              await context.step("login", () => data("step"));
+              context.progress(data("progress"));
+              if (context.id === "good") await context.receive("go", { timeoutSeconds: 60 });
+              context.log(quote("input", "step", ...(context.id === "good" ? ["message"] : [])));
+              if (context.id === "good") return { ...data("result"), echo: quote("step") };
+              throw new Error(`refused ${quote("input", "step")}`);
+            };
+            const child = { work: "child", input: data("child") };
+            const work = {
+              main: {
+                handler: main,
+                onFailed: ({ error }: { error: unknown }) => Promise.reject(error),
+              },
+              grandchild: () => Promise.reject(new Error(`refused ${quote("grandchild")}`)),
+              child: {
+                async handler({ children }: HandlerContext) {
+                  const cause = await children("all", [
+                    { work: "grandchild", input: data("grandchild") },
+                  ]).catch((error) => error);
+                  throw new Error(`refused ${quote("child")}`, { cause });
+                },
+              },
+              parent: { handler: ({ children }: HandlerContext) => children("all", [child]) },
+              tolerant: {
+                async handler({ children, log, id }: HandlerContext) {
+                  const [outcome] = await children("all", [child], { onFailure: "Continue" });
+                  log(`${outcome?.error?.message}`);
+                  if (id === "returns") return outcome;
+                  throw new Error(outcome?.error?.message);
+                },
+              },
+            };
+            const service = await serviceOn(make, { work, redact: REDACT });
+            const { scheduler, clock, get, post } = service;
+            const job = { work: "main", input: data("input") };
+            await scheduler.apply({ name: "nightly", schedule: "1 12 * * *", jobTemplate: job });
+            await scheduler.enqueueMany([
+              ...["good", "bad"].map((id) => ({ ...job, id })),
+              {
+                ...job,
+                id: "retrying",
+                backoffLimit: 1,
+                backoff: { kind: "Constant", delaySeconds: 600 },
+              },
+              ...["returns", "throws"].map((id) => ({ work: "tolerant", id })),
+              { work: "parent", id: "parent" },
+            ]);
+            await scheduler.send("good", "go", data("message"));
+            clock.now += 60_000;
+            await scheduler.runDue();
+
+            expect(placesOf(secret, await everyResponse(service, REDACT))).toEqual([]);
+            for (const search of [secret, ...PLACES.map((place) => `${place}-s3`)]) {
+              expect((await get("queue/jobs", { search })).items).toEqual([]);
+              expect((await post("retry-many", { search, dryRun: "true" })).count).toBe(0);
+            }
+            expect(await get("queue/jobs/good")).toMatchObject({
+              input: ORDINARY,
+              result: ORDINARY,
+              progress: ORDINARY,
+              steps: [{ result: ORDINARY }, { result: ORDINARY }],
+            });
+            for (const id of ["parent", "throws"])
+              expect((await get(`jobs/${id}`)).message).toContain("refused");
+            expect((await get("queue/jobs", { search: "page-17" })).items).not.toEqual([]);
+
+            inputs.length = 0;
+            for (const path of ["jobs/bad/retry", "runs/good/rerun", "schedules/nightly/trigger"])
+              await post(path);
+            await post("schedules/nightly/suspend");
+            await scheduler.runDue();
+            expect(inputs).toEqual(Array(3).fill(job.input));
+            expect((await scheduler.schedules())[0]?.jobTemplate.input).toEqual(job.input);
+          }),
+          { numRuns: 2, endOnFailure: true },
+        ),
+    );
+
+    it("masks a child's input in its parent's error after the child has succeeded", async () => {
+      const input = { password: "s3cret" };
+      const errors = [new Error("refused s3cret")];
+      const work = {
+        child: () => (errors.length > 0 ? Promise.reject(errors.pop()) : undefined),
+        parent: {
+          handler: ({ children }: HandlerContext) =>
+            children("a", [{ work: "child", id: "c", input }]),
+        },
+      };
+      const { scheduler, get } = await serviceOn(make, { work });
+      await scheduler.enqueue({ work: "parent", id: "p" });
+      await scheduler.runDue();
+      await scheduler.retry("c");
+      await scheduler.runDue();
+      expect((await get("jobs/p")).message).toContain("refused [redacted]");
+    });
+
+    it("searches equally far for a hidden value, a wrong guess and a visible value", async () => {
+      const { store, enqueue, get, clock } = await serviceOn(make);
+      // The memory store searches without a bound of its own.
+      if (databaseOf(store) === undefined) return;
+      for (const [count, input] of [
+        [1_000, {}],
+        [1, { user: "ada-17" }],
+        [15_500, {}],
+        [4_000, { password: "s3cret" }],
+      ] as const) {
+        clock.now += 1;
+        await enqueue(count, () => ({ work: "mail", input }));
+      }
+      const search = (text: string) => get("queue/jobs", { search: text, limit: "2" });
+      expect(await search("s3cret")).toEqual(await search("wrong-guess"));
+      expect((await search("ada-17")).items).toHaveLength(1);
+    }, 120_000);
+  });
+}
