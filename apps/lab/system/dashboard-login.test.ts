@@ -42,3 +42,19 @@ inChromium("the dashboard of a service with a session cookie", () => {
     await waitForText(page, /^live$/);
   });
 });
+
+inChromium("the dashboard of a service with a token", () => {
+  it("signs in with the token of its link, and removes that from the address", async () => {
+    const service = await startDashboardService({
+      authorize: ({ headers }) => headers.get("authorization") === "Bearer made-up",
+    });
+    onTestFinished(service.stop);
+    const browser = await startBrowser();
+    onTestFinished(() => browser.close());
+    const { page } = await openPage(browser, `${service.url}?token=made-up#/overview`);
+    await waitForText(page, /^live$/);
+    expect(page.url()).toBe(`${service.url}#/overview`);
+    await page.reload();
+    await waitForText(page, /^live$/);
+  });
+});

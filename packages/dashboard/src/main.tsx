@@ -7,7 +7,16 @@ import { type About, describePause, type JobList, type Pause, type ScheduleRow }
 import { render } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { resumeAll } from "./api/actions.ts";
-import { follow, get, type Loaded, signIn, useData, useLink, useNow } from "./api/connection.ts";
+import {
+  follow,
+  get,
+  type Loaded,
+  signIn,
+  signInFromLink,
+  useData,
+  useLink,
+  useNow,
+} from "./api/connection.ts";
 import { Actions } from "./components/action-dialog.tsx";
 import { ActionButton, ErrorMessage, to, zoneName } from "./components/kit.tsx";
 import { clock, moment } from "./format/times.ts";
@@ -216,5 +225,6 @@ function SignIn() {
   );
 }
 
+signInFromLink();
 void follow();
 render(<App />, document.body);

@@ -1,3 +1,4 @@
+import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -14,13 +15,16 @@ interface DashboardOptions {
   readonly database: DatabaseAddress;
   readonly port: number;
   readonly isReadOnly: boolean;
-  readonly redact: readonly string[] | undefined;
+  readonly redact: readonly string[];
+  /** The user's own token. */
+  readonly token: string | undefined;
   readonly isJson: boolean;
 }
 
 interface Dashboard {
   readonly scheduler: Pick<Scheduler, "handler" | "stop">;
   readonly readOnlyReason: string | undefined;
+  readonly token: string;
 }
 
 /** An unresponsive database must not delay the exit for longer. */
@@ -58,36 +62,47 @@ async function sourceOf(database: DatabaseAddress): Promise<Source> {
 async function openDashboard(
   source: Source,
   { zones }: Surroundings,
-  { isReadOnly, redact }: DashboardOptions,
+  { isReadOnly, redact, token = randomBytes(24).toString("hex") }: DashboardOptions,
 ): Promise<Dashboard> {
   const { store, readOnlyReason } = await source.open(isReadOnly);
+  const permission = readOnlyReason === undefined ? true : "read";
   const scheduler = checkingFlag("--redact", "card.number", () =>
     createScheduler({
       store,
-      authorize: () => (readOnlyReason === undefined ? true : "read"),
+      authorize: (request) => hasToken(request, token) && permission,
       // The dashboard shows its own errors, and the store's warnings are advice for workers.
       onEvent: () => undefined,
       redact,
       zones,
     }),
   );
-  return { scheduler, readOnlyReason };
+  return { scheduler, readOnlyReason, token };
+}
+
+function hasToken({ headers, url }: Request, token: string): boolean {
+  const given =
+    /^Bearer (.+)$/i.exec(headers.get("authorization") ?? "")?.[1] ??
+    new URL(url).searchParams.get("token");
+  const digest = (text: string): Buffer => createHash("sha256").update(text).digest();
+  return given !== null && timingSafeEqual(digest(given), digest(token));
 }
 
 function announce(
   { terminal }: Surroundings,
-  { label, schema, isJson }: Source & DashboardOptions,
+  { label, schema, isJson, token: ownToken }: Source & DashboardOptions,
   url: string,
-  { readOnlyReason }: Dashboard,
+  { readOnlyReason, token }: Dashboard,
 ): void {
+  // The user's own token outlives this process, so it must not reach a log.
+  const access = ownToken === undefined ? { link: `${url}?token=${token}`, token } : { link: url };
   const isReadOnly = readOnlyReason !== undefined;
   const fields = [
-    ["dashboard", url],
+    ["dashboard", access.link],
     ["database", schema === undefined ? label : `${label}, schema ${schema}`],
     ["access", isReadOnly ? `read-only (${readOnlyReason})` : "read and write"],
   ] as const;
   const lines = isJson
-    ? [JSON.stringify({ url, database: label, schema, isReadOnly })]
+    ? [JSON.stringify({ url, ...access, database: label, schema, isReadOnly })]
     : [...fieldLines(fields, paintFor(terminal)), "Press Ctrl-C to stop."];
   for (const line of lines) terminal.out(line);
 }

@@ -61,7 +61,8 @@ describe("mesh dashboard", () => {
     [[], "pass --database-url, or set MESH_DATABASE_URL"],
     [["--database-url", "jobs.db", "--schema", "shop"], "--schema does not apply"],
     [["--server", url], "--server does not apply"],
-    [["--token", "s3cret"], "--token does not apply"],
+    [["--database-url", url, "--token", "my s3cret"], "token is empty or malformed"],
+    [["--database-url", url, "--token", ""], "token is empty or malformed"],
     [["--context", "live"], "--context does not apply"],
     [["-n", "shop"], "covers all namespaces"],
     [["--port", "65536"], "--port"],
@@ -77,7 +78,7 @@ describe("mesh dashboard", () => {
   it("completes only the flags that apply", async () => {
     const { out } = await mesh(["complete", "--", "dashboard", "--"]);
     expect(out.match(/^\S+/gm)?.join(" ")).toBe(
-      "--database-url --schema --port --read-only --redact --help --output",
+      "--database-url --schema --port --read-only --redact --show --help --output",
     );
   });
 });
@@ -140,11 +141,11 @@ describe("mesh dashboard on a SQLite file", () => {
         printed = resolve;
       });
       const responses = line.then(async (text) => {
-        const { url, database } = JSON.parse(text);
+        const { url, database, token } = JSON.parse(text);
         const job = `${url}api/jobs/first`;
-        const request = { method: "POST", headers: { "content-type": "application/json" } };
-        const cancelled = await fetch(`${job}/cancel`, { ...request, body: "{}" });
-        return [database, cancelled.status, await (await fetch(job)).text()];
+        const headers = { "content-type": "application/json", authorization: `Bearer ${token}` };
+        const cancelled = await fetch(`${job}/cancel`, { method: "POST", headers, body: "{}" });
+        return [database, cancelled.status, await (await fetch(job, { headers })).text()];
       });
       const { exitCode } = await mesh(["-o", "json", ...flags, "--database-url", file, ...more], {
         terminal: { colour: false, out: printed, err: printed },
@@ -158,4 +159,37 @@ describe("mesh dashboard on a SQLite file", () => {
       expect(exitCode).toBe(0);
     },
   );
+
+  it.each<[string, string[], Record<string, string>]>([
+    ["a new token", [], { MESH_TOKEN: "mine" }],
+    ["the token of --token", ["--token", "mine"], { MESH_DASHBOARD_TOKEN: "other" }],
+    ["the token of its variable", [], { MESH_DASHBOARD_TOKEN: "mine" }],
+  ])("needs %s, and hides credentials", async (title, more, env) => {
+    const file = join(newFolder(), "jobs.db");
+    const service = createScheduler({ store: sqliteStore(file, { driver: DatabaseSync }) });
+    await service.enqueue({ work: "pay", id: "a", input: { password: "s3cret", token: "ETH" } });
+    await service.stop();
+    let printed = (_line: string) => {};
+    const line = new Promise<string>((resolve) => {
+      printed = resolve;
+    });
+    const responses = line.then(async (text) => {
+      const link = new URL(text.replace(/^dashboard:? +/, ""));
+      const token = link.searchParams.get("token") ?? "mine";
+      const get = (query: string) => fetch(new URL(`api/jobs/a${query}`, link));
+      const refused = await Promise.all(["", "?token=", "?token=other"].map(get));
+      const { input } = Object(await (await get(`?token=${token}`)).json());
+      return [link.search, refused.map(({ status }) => status), input];
+    });
+    await mesh([...flags, "--database-url", file, "--show", "token", ...more], {
+      env,
+      terminal: { colour: false, out: printed, err: printed },
+      stopAsked: () => responses.then(() => "SIGINT"),
+    });
+    expect(await responses).toEqual([
+      title === "a new token" ? expect.stringMatching(/^\?token=[\da-f]{48}$/) : "",
+      [401, 401, 401],
+      { password: "[redacted]", token: "ETH" },
+    ]);
+  });
 });

@@ -88,8 +88,11 @@ export async function startDashboard(databaseUrl: string, ...flags: string[]) {
   const line = await outcome;
   if (typeof line !== "string") throw new Error(line.stderr);
   const announced = JSON.parse(line);
+  const headers = {
+    "content-type": "application/json",
+    authorization: `Bearer ${announced.token}`,
+  };
   const call = async (path: string, method: string) => {
-    const headers = { "content-type": "application/json" };
     const response = await fetch(`${announced.url}api/${path}`, { method, headers });
     return { status: response.status, body: JSON.parse(await response.text()) };
   };
@@ -103,7 +106,7 @@ export async function startDashboard(databaseUrl: string, ...flags: string[]) {
     },
     /** Returns a function that waits for the next message of the live stream. */
     async openStream() {
-      const reader = (await fetch(`${announced.url}api/live`)).body?.getReader();
+      const reader = (await fetch(`${announced.url}api/live`, { headers })).body?.getReader();
       const next = async () => expect(await reader?.read()).toMatchObject({ done: false });
       await next();
       return next;

@@ -43,6 +43,8 @@ describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)("mesh dashboard", () => {
       const dashboard = await startDashboard(urlWith(url, { password: "pw" }), "--schema", "user");
       expect(dashboard.announced).toEqual({
         url: expect.stringMatching(/^http:\/\/127\.0\.0\.1:\d+\/$/),
+        link: `${dashboard.announced.url}?token=${dashboard.announced.token}`,
+        token: expect.any(String),
         database: url.split("@")[1],
         schema: "user",
         isReadOnly: false,
@@ -98,7 +100,9 @@ describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)("mesh dashboard", () => {
     );
     const announced = JSON.parse(String(await outcome));
     expect(await (await fetch(`${announced.url}page.js`)).text()).toContain("Overview");
-    const overview = await (await fetch(`${announced.url}api/queue/overview`)).json();
+    const overview = await (
+      await fetch(`${announced.url}api/queue/overview?token=${announced.token}`)
+    ).json();
     expect(overview).toMatchObject({ counts: { pending: 1, failed: 1 } });
   });
 
@@ -106,7 +110,7 @@ describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)("mesh dashboard", () => {
     const { url, pool } = await createDatabase();
     const input = { password: "s3cret", card: { number: "4242-4242", brand: "visa" } };
     await (await seed(pool)).enqueue({ work: "mail", id: "pay", input });
-    const dashboard = await startDashboard(url, "--redact", "password", "--redact", "card.number");
+    const dashboard = await startDashboard(url, "--redact", "pin", "--redact", "card.number");
     const details = JSON.stringify(await dashboard.get("jobs/pay"));
     expect(details).toContain("visa");
     expect(details).not.toMatch(/s3cret|4242-4242/);
@@ -143,7 +147,10 @@ describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)("mesh dashboard", () => {
       ["/api/counts", { origin: "http://shop.example" }, 403],
       ["/api/counts", { "sec-fetch-site": "same-site" }, 403],
     ] as const) {
-      const [response] = await once(get(tunnel.url + path, { headers }), "response");
+      const [response] = await once(
+        get(`${tunnel.url}${path}?token=${announced.token}`, { headers }),
+        "response",
+      );
       expect(response.resume().statusCode, JSON.stringify(headers)).toBe(status);
     }
   });

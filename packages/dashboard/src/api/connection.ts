@@ -42,6 +42,16 @@ export function signIn(token: string): void {
   wake();
 }
 
+/** Takes the token of a link such as that of `mesh dashboard`, and removes it from the address. */
+export function signInFromLink(): void {
+  const url = new URL(location.href);
+  const token = url.searchParams.get("token");
+  if (token === null) return;
+  sessionStorage.setItem(TOKEN, token);
+  url.searchParams.delete("token");
+  history.replaceState(null, "", url);
+}
+
 /** Behind a proxy without TLS, a fleet's server knows its own page only by the second header. */
 const POST_HEADERS = { "content-type": "application/json", "x-mesh-dashboard": "1" };
 

@@ -13,11 +13,14 @@ interface Flags {
   readonly port: string;
   readonly readOnly?: boolean;
   readonly redact?: readonly string[];
+  readonly show?: readonly string[];
 }
 
 const NOTES = `
-It listens on 127.0.0.1 without authentication, runs no Jobs and never migrates.
-Your service's redact option does not apply here: repeat it with --redact.`;
+It listens on 127.0.0.1, runs no Jobs and never migrates.
+It prints a link with a new token, unless --token or MESH_DASHBOARD_TOKEN sets one.
+Fields that are named like credentials are hidden. Your service's redact option
+does not apply here: repeat it with --redact and --show.`;
 
 /** `mesh dashboard`: the dashboard of an existing store of `@mesh/scheduler`. */
 export function addDashboardCommand(program: Command, surroundings: Surroundings): void {
@@ -29,6 +32,11 @@ export function addDashboardCommand(program: Command, surroundings: Surroundings
     .option("--port <n>", "loopback port, 0 for any", "7380")
     .option("--read-only", "refuse all changes")
     .option("--redact <field>", "hide a field from display and search; may be repeated", several)
+    .option(
+      "--show <field>",
+      "show a field that is named like a credential; may be repeated",
+      several,
+    )
     .configureHelp({
       ...program.configureHelp(),
       visibleGlobalOptions: () => program.options.filter(({ long }) => long === "--output"),
@@ -39,11 +47,15 @@ export function addDashboardCommand(program: Command, surroundings: Surroundings
       examples(
         "mesh dashboard --database-url postgres://app@localhost/shop",
         "mesh dashboard --database-url ./jobs.db",
-        "mesh dashboard --read-only --redact password --redact card.number",
+        "mesh dashboard --read-only --redact card.number --show token",
       ),
     )
     .action(async (flags: Flags) => {
-      const { output, ...fleetFlags } = program.opts();
+      const {
+        output,
+        token = surroundings.env.MESH_DASHBOARD_TOKEN || undefined,
+        ...fleetFlags
+      } = program.opts();
       refuseFleetFlags(Object.keys(fleetFlags));
       const bounds = { option: "--port", least: 0, most: 65_535, usual: 7381 };
       const options = {
@@ -53,7 +65,11 @@ export function addDashboardCommand(program: Command, surroundings: Surroundings
           folder: surroundings.workingDirectory,
         }),
         isReadOnly: flags.readOnly === true,
-        redact: flags.redact?.map(checkSingleField),
+        redact: [
+          ...(flags.redact ?? []).map((field) => checkSingleField("--redact", field)),
+          ...(flags.show ?? []).map((field) => `!${checkSingleField("--show", field)}`),
+        ],
+        token: token === undefined ? undefined : checkToken(token),
         isJson: output === "json",
       };
       // Help and completion load this file too, and need neither the scheduler nor its driver.
@@ -72,8 +88,15 @@ function refuseFleetFlags([flag]: readonly string[]): void {
 }
 
 /** A list would be read as one name, and hide nothing. */
-function checkSingleField(field: string): string {
+function checkSingleField(flag: string, field: string): string {
   if (!field.includes(",")) return field;
-  const help = "repeat the flag: --redact password --redact card.number";
-  throw badInput("usage.dashboard", "--redact takes one field, not a list", help);
+  const help = `repeat the flag: ${flag} pin ${flag} card.number`;
+  throw badInput("usage.dashboard", `${flag} takes one field, not a list`, help);
+}
+
+/** The token is sent in a header. An empty one is usually a variable that was not set. */
+function checkToken(token: string): string {
+  if (/^[!-~]+$/.test(token)) return token;
+  const help = "use ASCII characters without spaces, or omit it to get a new token";
+  throw badInput("usage.dashboard", "the dashboard's token is empty or malformed", help);
 }
