@@ -203,7 +203,7 @@ describe.skipIf(!hasPostgres)("no table, event, search or response has the secre
       create table orders (id text primary key, total int not null)`);
     const readTables = async (): Promise<Record<string, string>> => {
       const { rows } = await pool.query(`select tablename,
-          query_to_xml(format('select * from mesh.%I', tablename), true, false, '') as text
+          query_to_xml(format('select t::text from mesh.%I t', tablename), true, false, '') as text
         from pg_tables where schemaname = 'mesh'`);
       return Object.fromEntries(rows.map(({ tablename, text }) => [`table ${tablename}`, text]));
     };

@@ -17,9 +17,13 @@ const FORM =
   "value|string|text|data|json|raw|plain|base|hex|pem|hash|key|jar|header|confirm(ation)?|" +
   "live|test|prod|old|new|v?\\d";
 const CREDENTIAL_NAME = /* @__PURE__ */ new RegExp(`(${CREDENTIAL})([\\W_]?(${FORM}))*$`, "i");
-/** A position in a list, the identity of a request, or a limit. */
-const PLAIN_NAME =
-  /(page|next|pagination|continuation|cursor|sync|skip|sort|partition|idempotency).?(token|key)$|^(missing|required|unknown|unexpected|max|min)\w*(tokens?|(header|cookie|secret|credential|key)s)$|rate-?limit-/i;
+/** A position in a list, the identity of a request, a limit, or what is missing. */
+const PLAIN_NAME = /* @__PURE__ */ new RegExp(
+  "(page|next|pagination|continuation|cursor|sync|skip|sort|partition|idempotency).?(token|key)$|" +
+    "^(missing|required|unknown|unexpected|max)[\\w-]{0,30}" +
+    "(tokens|headers?|cookies|secrets|credentials|keys)$|rate-?limit-",
+  "i",
+);
 /** A fact about a credential, as in `authorizationId`. */
 const FACT_NAME = /(id|name|type|count|length)$/i;
 /** The names of headers, such as X-Auth. */

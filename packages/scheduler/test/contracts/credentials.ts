@@ -13,7 +13,7 @@ export async function everyResponse({ get, send, connect, clock }: Service, reda
   const { items } = await get("job-list", {}, reader);
   const schedules = await get("schedules", {}, reader);
   const paths = [
-    ...["job-list", "jobs", "runs", "schedules", "attention", "queues", "workers", "metrics"],
+    ..."job-list jobs runs schedules attention queues workers metrics".split(" "),
     ...["jobs", "failures", "retries", "overview", "totals"].map((name) => `queue/${name}`),
     ...items.flatMap(({ id }: { id: string }) => [
       `queue/jobs/${id}`,
