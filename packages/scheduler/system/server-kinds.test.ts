@@ -67,21 +67,30 @@ describe("a migration that fails", () => {
 });
 
 it.each([
-  [YUGABYTE, 10, []],
-  [OLD, 10, []],
-  [PGLITE, 1, []],
-  [PGLITE, 2, ["sharedSession"]],
-  [OLDER_PGLITE, 2, ["sharedSession"]],
-])("%s works with a pool of %i, and warns with %j", async (version, max, warnings) => {
+  [YUGABYTE, 10],
+  [OLD, 10],
+  [PGLITE, 1],
+])("%s works with a pool of %i", async (version, max) => {
   const { newPool, newScheduler, codes } = await serverWith(version);
   const { scheduler } = newScheduler(newPool({ max }));
   await scheduler.enqueue({ work: "mail" });
   await scheduler.runDue();
-  expect([codes("job.succeeded").length, codes("store.warning")]).toEqual([1, warnings]);
+  expect([codes("job.succeeded").length, codes("store.warning")]).toEqual([1, []]);
 });
 
-it("a listen pool is a second connection to PGlite", async () => {
-  const { newPool, newScheduler, codes } = await serverWith(PGLITE);
-  await newScheduler(newPool({ max: 1 }), newPool({ max: 1 })).scheduler.schedules();
-  expect(codes("store.warning")).toEqual(["sharedSession"]);
+it.each([PGLITE, OLDER_PGLITE])("%s is refused with several connections", async (version) => {
+  const { newPool, newScheduler } = await serverWith(version);
+  const refusal = { code: "failed", message: expect.stringMatching(/PGlite.*\nhelp: .*max: 1/) };
+  const single = newScheduler(newPool({ max: 1 })).scheduler;
+  await single.enqueue({ work: "mail" });
+  const pool = newPool({ max: 2 });
+  const { scheduler } = newScheduler(pool);
+  await expect(scheduler.enqueue({ work: "mail" })).rejects.toMatchObject(refusal);
+  const transaction = await pool.connect();
+  onTestFinished(() => transaction.release(true));
+  await transaction.query("begin");
+  await expect(scheduler.enqueue({ work: "mail" }, { transaction })).rejects.toMatchObject(refusal);
+  const listening = newScheduler(newPool({ max: 1 }), newPool({ max: 1 })).scheduler;
+  await expect(listening.schedules()).rejects.toMatchObject(refusal);
+  expect((await single.jobs()).items).toHaveLength(1);
 });

@@ -82,28 +82,32 @@ describe.skipIf(!NODE_24).each([
       const first = new Own(file);
       first.exec("select * from mesh_jobs"); first.close();
       const own = new Own(file); ${ORDER}
-      await enqueue("b");`);
-    expect(stored).toEqual(["a", "b", "order"]);
+      await enqueue("refused");`);
+    expect(stored).toEqual(["a", "order"]);
   });
 
-  it("keeps its log when a store on another driver comes and goes", () => {
+  it("keeps its log when a store on another driver is refused", () => {
     const result = killedAfter(`${twoCopies}
-      const own = new Own(file);
-      own.exec("pragma journal_mode = wal; create table users (id)");
       await enqueue("a");
+      await scheduler.stop();
+      const own = new Own(file);
+      own.exec("create table users (id)");
+      await enqueue("refused");
       await scheduler.stop(); ${ORDER}`);
-    expect(result).toEqual({ printed: ["sqliteSecondCopy"], stored: ["a", "order"] });
+    expect(result).toEqual({ printed: ["inUse"], stored: ["a", "order"] });
   });
 
-  it("does not overwrite a Job that is enqueued during its own transaction", () => {
+  it("stops the calls of a store on another driver until it closes the file", () => {
     const result = killedAfter(`${twoCopies}
       await enqueue("a");
       const own = new Own(file);
       own.exec("begin immediate"); ${ORDER}
-      const enqueued = enqueue("b");
-      await new Promise((resolve) => setTimeout(resolve, 100));
+      await enqueue("refused");
       own.exec("commit");
-      await enqueued;`);
-    expect(result).toEqual({ printed: ["sqliteSecondCopy"], stored: ["a", "b", "order"] });
+      await enqueue("refused");
+      own.close();
+      await enqueue("b");`);
+    const printed = ["inUse", "inUse", "sqliteLogDeleted"];
+    expect(result).toEqual({ printed, stored: ["a", "b", "order"] });
   });
 });

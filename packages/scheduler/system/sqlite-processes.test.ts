@@ -187,50 +187,34 @@ it.each([[["-wal"]], [["-shm"]], [["-wal", "-shm"]]])(
 );
 
 const AFFECTED = { version: "3.51.2" };
-const WAL_RESET = [expect.stringMatching(/SQLite 3\.51\.2 .* WAL-reset bug.*\nhelp: upgrade/)];
-const FINAL_PROBLEMS = "await scheduler.counts(); await scheduler.stop(); return problems";
-
-it("a process with the WAL-reset bug warns once of others that come and go", async () => {
-  const file = newFile();
-  const affected = processOn(file, AFFECTED);
-  await affected.run(enqueue("first"));
-  for (const id of ["second", "third"]) {
-    expect(await processOn(file).run(`${enqueue(id)}; ${FINAL_PROBLEMS}`)).toEqual([]);
-    await expect.poll(() => affected.run("return problems"), PATIENTLY).toEqual(WAL_RESET);
-  }
-  expect(await affected.run(FINAL_PROBLEMS)).toEqual(WAL_RESET);
-});
 
 it.each([true, false])(
-  "a process with the WAL-reset bug warns if it comes second, with migrate: %s",
+  "a process with the WAL-reset bug is refused until it is alone, with migrate: %s",
   async (migrate) => {
     const file = newFile();
     const [fixed, affected] = [processOn(file), processOn(file, { ...AFFECTED, migrate })];
     await fixed.run(enqueue("first"));
-    expect(await affected.run(`${enqueue("second")}; ${FINAL_PROBLEMS}`)).toEqual(WAL_RESET);
-    expect(await fixed.run(FINAL_PROBLEMS)).toEqual([]);
+    const message = expect.stringMatching(/SQLite 3\.51\.2 has the WAL-reset bug.*\nhelp: give/);
+    await expect(affected.run(enqueue("refused"))).rejects.toMatchObject({
+      code: "inUse",
+      message,
+    });
+    await fixed.kill();
+    await affected.run(enqueue("second"));
+    expect(await affected.run("return problems")).toEqual([]);
+    await affected.kill();
+    expect(inOtherProcess(file)).toEqual(["first", "second"]);
   },
 );
 
-it("two processes with the WAL-reset bug both warn by their next call", async () => {
+it.each([{}, AFFECTED])("a process with the WAL-reset bug keeps out one with %j", async (other) => {
   const file = newFile();
-  const both = [processOn(file, AFFECTED), processOn(file, AFFECTED)];
-  await Promise.all(both.map(({ run }) => run("")));
-  for (const { run } of both) await run(enqueue("a"));
-  for (const { run } of both) expect(await run(FINAL_PROBLEMS)).toEqual(WAL_RESET);
-});
-
-it("a process with the WAL-reset bug does not warn of the dead, or of itself", async () => {
-  const file = newFile();
-  await (await workerWithSlowJob(file)).kill();
-  const alone = processOn(file, AFFECTED);
-  await alone.run(`${enqueue("first")};
-    const own = new DatabaseSync(file);
-    own.exec("begin immediate; create table orders (id)");
-    const waiting = scheduler.enqueue({ work: "quick" });
-    for (let i = 0; i < 3; i += 1) await scheduler.counts();
-    own.exec("commit");
-    await waiting;`);
+  const affected = processOn(file, AFFECTED);
+  await affected.run(enqueue("first"));
   rmSync(`${file}-lock`);
-  expect(await alone.run(`${enqueue("last")}; ${FINAL_PROBLEMS}`)).toEqual([]);
+  await affected.run(enqueue("second"));
+  await expect(processOn(file, other).run(enqueue("refused"))).rejects.toMatchObject({
+    code: "inUse",
+    message: expect.stringContaining("WAL-reset bug"),
+  });
 });

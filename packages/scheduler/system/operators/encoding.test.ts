@@ -64,6 +64,13 @@ describe.each(["LATIN1", "SQL_ASCII"])("an empty %s database", (encoding) => {
   });
 });
 
+it("a store without data refuses a client_encoding that would garble its text", async () => {
+  const pool = await poolOn("UTF8");
+  pool.on("connect", (own) => void own.query("set client_encoding = 'WIN1252'"));
+  const { scheduler } = schedulerOn(pool, { handler() {} });
+  await expect(scheduler.enqueue({ work: "any" })).rejects.toThrow(/client_encoding is WIN1252/);
+});
+
 describe.each([
   ["LATIN1", "UTF8"],
   ["UTF8", "WIN1252"],

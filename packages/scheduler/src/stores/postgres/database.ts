@@ -6,9 +6,9 @@ import { MAIN_QUERY, postgresDialect } from "../sql/postgres-dialect.ts";
 import { type Calls, lockRetryMs, pooledCalls } from "./calls.ts";
 import { type DatabaseClock, databaseClock } from "./clock.ts";
 import { commitWatcher } from "./commit-watcher.ts";
+import { exposureWarning } from "./default-privileges.ts";
 import { LOCK_TIMEOUT, lockError, noResponse, sqlStateOf } from "./errors.ts";
 import { checkHealth, type ServerSettings } from "./health.ts";
-import { hostingWarnings } from "./hosting-warnings.ts";
 import { type Listener, listenerOf } from "./listener.ts";
 import { checkMigrated, migrateWithin, migrateWithRetries, runMigration } from "./migrate.ts";
 import { quoteIfReserved } from "./names.ts";
@@ -50,6 +50,7 @@ export function postgresDatabase(
     },
   });
   const prefix = quoteIfReserved(schema);
+  const isSingleClient = sizeOf(pool) === 1 && listen === pool;
   const planner = statistics(run, prefix);
   /**
    * Incremented when the store closes or a scheduler unsubscribes from warnings. A migration stops
@@ -85,9 +86,9 @@ export function postgresDatabase(
       const isCancelled = () => cancellations > before && !warnings.hasListeners();
       if (mayMigrate) await migrateWithRetries(calls, schema, { warn, isCancelled });
       else await checkMigrated(run, schema);
-      settings = await checkHealth(run, schema, warn);
-      const isSingleClient = sizeOf(pool) === 1 && listen === pool;
-      for (const warning of await hostingWarnings(calls, schema, isSingleClient)) warn(warning);
+      settings = await checkHealth(run, schema, { warn, isSingleClient });
+      const exposure = await exposureWarning(calls, schema);
+      if (exposure) warn(exposure);
       await clock.start();
     },
     async openWithin(transaction) {
@@ -95,7 +96,7 @@ export function postgresDatabase(
       if (mayMigrate) await migrateWithin(own, calls, schema);
       else await checkMigrated(own, schema);
       // Drop the warnings here, because `open` also runs and reports them.
-      settings = await checkHealth(own, schema, () => undefined);
+      settings = await checkHealth(own, schema, { warn: () => undefined, isSingleClient });
       await clock.read(own);
     },
     async close() {

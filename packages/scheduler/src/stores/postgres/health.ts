@@ -15,31 +15,51 @@ export interface ServerSettings {
   readonly allowsPrepared: boolean;
 }
 
+interface HealthOptions {
+  readonly warn: (warning: StoreWarning) => void;
+  /** Whether the store never has more than one connection. */
+  readonly isSingleClient: boolean;
+}
+
 /**
- * Checks the schema when a store opens. It rejects if a unique index is missing, and warns of other
- * missing indexes and of a wrong client encoding. If the session may write, it also repairs
- * sequences and Job counts.
+ * Checks the schema when a store opens. It rejects a setup that would lose or garble Jobs, and
+ * warns of missing indexes that only slow it. If the session may write, it also repairs sequences
+ * and Job counts.
  */
 export async function checkHealth(
   run: Run,
   schema: string,
-  warn: (warning: StoreWarning) => void,
+  { warn, isSingleClient }: HealthOptions,
 ): Promise<ServerSettings> {
   const indexes = expectedIndexes(schema);
   const [facts = {}] = await run(inspection(quoteName(schema), indexes), []);
+  // Older releases of PGlite show only their compiler, Emscripten, in `version()`.
+  if (/PGlite|Emscripten/.test(String(facts.version)) && !isSingleClient) {
+    const reason = "the server is PGlite, whose connections share one session, and can lose Jobs";
+    const help = "use PostgreSQL, or one pool with max: 1, and runDue instead of start";
+    throw new StoreError("failed", reason, help);
+  }
   const names = String(facts.missing).split(" ");
   const missing = indexes.filter(({ name }) => names.includes(name));
   if (missing.some(({ isUnique }) => isUnique)) throw missingIndexError(schema, missing);
   if (missing.length > 0) warn(missingIndexWarning(schema, missing));
   const { client = "UTF8" } = facts;
-  if (client !== "UTF8") {
-    const message =
-      `client_encoding is ${client}, but pg sends UTF8, so other clients misread all but ASCII` +
-      "\nhelp: remove the statement that sets client_encoding on the connections of this pool";
-    warn({ code: "clientEncoding", message });
-  }
+  if (client !== "UTF8") warn(await encodingWarning(run, schema, String(client)));
   if (facts.may_repair) await repair(run, schema);
   return { allowsPrepared: facts.allows_prepared === true };
+}
+
+/**
+ * Rejects a wrong client encoding while the store is empty. Later it is only a warning, because
+ * text that was written with this encoding reads correctly with no other.
+ */
+async function encodingWarning(run: Run, schema: string, client: string): Promise<StoreWarning> {
+  const reason = `client_encoding is ${client}, but pg sends UTF8, so other clients misread all but ASCII`;
+  const help = "remove the statement that sets client_encoding on the connections of this pool";
+  const from = `select from ${quoteName(schema)}`;
+  const stored = await run(`${from}.jobs union all ${from}.schedules limit 1`, []);
+  if (stored.length === 0) throw new StoreError("failed", reason, help);
+  return { code: "clientEncoding", message: `${reason}\nhelp: ${help}` };
 }
 
 /**
@@ -56,6 +76,7 @@ function inspection(schema: string, indexes: readonly Index[]): string {
           (select indisvalid from pg_index where indexrelid = to_regclass('${schema}.' || name)),
           (select true from pg_index where indrelid = to_regclass(keyed_table) and indisprimary),
           to_regclass('${schema}.' || name) is not null)) as missing,
+      version() as version,
       current_setting('client_encoding') as client,
       current_setting('max_prepared_transactions') <> '0' as allows_prepared,
       has_table_privilege('${schema}.jobs', 'insert') and not ${isUnfinished(schema)}

@@ -39,10 +39,8 @@ export interface Connection {
   dataVersion(): number;
   /** Whether a connection of this process holds the write lock. Only Linux can tell. */
   isLockedHere(): boolean;
-  /**
-   * Whether another copy of the SQLite library in this process has the file open, or is writing.
-   */
-  secondCopy(): "absent" | "open" | "writing";
+  /** Whether another copy of the SQLite library in this process has the file open. */
+  hasSecondCopy(): boolean;
   close(): void;
 }
 
@@ -112,11 +110,7 @@ function connectionOver(
   const isOverwritten = (one: number) => lacksHeader(one) && isSameInode(inodeOf(one), main);
   const hasDatabase = () => isSameInode(at(""), main) && !descriptors.some(isOverwritten);
   const indexDescriptors = descriptorFinder(() => at("-shm"));
-  const isLockedHere = () => indexDescriptors().some(holdsWriteLock);
-  const secondCopy: Connection["secondCopy"] = () => {
-    if (indexDescriptors().length < 2) return "absent";
-    return isLockedHere() ? "writing" : "open";
-  };
+  const hasSecondCopy = () => indexDescriptors().length > 1;
   let isOpen = true;
   let logBytes = 0;
   const hasLog = (): boolean => {
@@ -155,11 +149,11 @@ function connectionOver(
       if (logBytes > MAX_LOG_BYTES) query(database, "pragma wal_checkpoint(truncate)");
     },
     dataVersion: () => Number(all("pragma data_version", [])[0]?.data_version),
-    isLockedHere,
-    secondCopy,
+    isLockedHere: () => indexDescriptors().some(holdsWriteLock),
+    hasSecondCopy,
     close() {
       if (!isOpen) return;
-      const ownsLog = hasDatabase() && hasLog() && secondCopy() === "absent";
+      const ownsLog = hasDatabase() && hasLog() && !hasSecondCopy();
       if (!hasLog()) saveLog();
       isOpen = false;
       for (const send of statements.values()) send.finalize();

@@ -10,8 +10,25 @@ import { query, type SqliteDatabase } from "./statement.ts";
 export type SqliteDriver = new (file: string) => SqliteDatabase;
 
 const BUILTIN = "Bun" in globalThis ? "bun:sqlite" : "node:sqlite";
-/** The drivers to try. The built-in one comes first: a package may be built for another Node.js. */
-const DRIVERS = [BUILTIN, "@photostructure/sqlite", "better-sqlite3"];
+/** The first patch release without the WAL-reset bug, by minor version, up to 3.51. */
+const FIXED_PATCH: Readonly<Record<number, number>> = { 44: 6, 50: 7, 51: 3 };
+/**
+ * The drivers to try. The built-in one comes first, because a package may be built for another
+ * Node.js, unless it has the WAL-reset bug.
+ */
+const DRIVERS =
+  BUILTIN === "node:sqlite" && hasWalResetBug(process.versions.sqlite ?? "")
+    ? ["@photostructure/sqlite", BUILTIN, "better-sqlite3"]
+    : [BUILTIN, "@photostructure/sqlite", "better-sqlite3"];
+
+/**
+ * Whether this version of SQLite can corrupt a database if one process starts a checkpoint while
+ * another resets the write-ahead log: https://sqlite.org/wal.html#walresetbug
+ */
+export function hasWalResetBug(version: string): boolean {
+  const [major, minor = 0, patch = 0] = version.split(".").map(Number);
+  return major === 3 && minor <= 51 && patch < (FIXED_PATCH[minor] ?? Infinity);
+}
 
 /**
  * Returns the driver that the process has already loaded, or else the first one that is installed.

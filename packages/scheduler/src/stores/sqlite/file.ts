@@ -9,7 +9,6 @@ import { IN_MEMORY, type Lock, type LockMode, takeLock } from "./lock.ts";
 import { checkMigrated, migrateSqlite } from "./migrate.ts";
 import type { SqliteDatabase } from "./statement.ts";
 import { execEach, query } from "./statement.ts";
-import { walResetCheck } from "./wal-reset.ts";
 
 /** A store that has a file open. */
 export interface FileUser {
@@ -81,19 +80,13 @@ export function openFile(
 ): OpenFile {
   const users = new Set([first]);
   const lock = takeLock(driver, path, mode.lock);
-  lock.announceOpen();
   const warn = (warning: StoreWarning): void => {
     for (const user of users) user.warn(warning);
   };
   const canWarn = () => [...users].some((user) => user.canWarn());
   const guarded = guardedConnection(driver, path, lock, { warn, canWarn });
-  const checkWalReset = walResetCheck(driver, path, lock, warn);
   const contended: Contended = {
-    connection() {
-      const connection = guarded.writable();
-      if (canWarn()) checkWalReset(connection.database);
-      return connection;
-    },
+    connection: guarded.writable,
     isLockedHere: () => guarded.current()?.isLockedHere() === true,
     announceWait: lock.touch,
     hasWaiter: lock.wasTouched,
@@ -104,7 +97,6 @@ export function openFile(
     const finish = (): void => freeClaimed(database, lock);
     if (mode.mayMigrate) migrateSqlite(database, path, { isAlone: lock.isAlone, finish });
     else checkMigrated(database, path);
-    if (canWarn()) checkWalReset(database);
   };
   const timer = realTimers.setInterval(() => {
     try {
@@ -166,7 +158,6 @@ function guardedConnection(
 ) {
   let connection: Connection | undefined;
   let isClosed = false;
-  let hasWarned = false;
   const intact = (): Connection => {
     if (isClosed || connection?.hasDatabase() === false) throw databaseGone(path);
     lock.renew();
@@ -187,22 +178,16 @@ function guardedConnection(
     },
     writable(): Connection {
       const current = intact();
-      const secondCopy = current.secondCopy();
-      if (secondCopy !== "absent" && !hasWarned) {
-        hasWarned = true;
-        const message = `a second copy of SQLite in this process has ${path} open: ${ONE_DRIVER}`;
-        warn({ code: "sqliteSecondCopy", message });
+      if (current.hasSecondCopy()) {
+        const reason = `a second copy of SQLite in this process has ${path} open, and can corrupt it`;
+        throw new StoreError("inUse", reason, `${ONE_DRIVER}, or give the store a file of its own`);
       }
-      if (secondCopy === "absent" && canWarn() && current.hasLostLock()) {
-        const message = `this process read or copied ${path}, which released SQLite's locks`;
-        warn({ code: "sqliteLocksReleased", message: `${message}: back it up with VACUUM INTO` });
-        current.close();
-        connection = connect(driver, path);
-        return connection;
-      }
-      if (secondCopy !== "writing") return current;
-      // SQLite would let both copies write, and the later commit would overwrite the earlier one.
-      throw Object.assign(new Error("database is locked"), { code: "SQLITE_BUSY" });
+      if (!canWarn() || !current.hasLostLock()) return current;
+      const message = `this process read or copied ${path}, which released SQLite's locks`;
+      warn({ code: "sqliteLocksReleased", message: `${message}: back it up with VACUUM INTO` });
+      current.close();
+      connection = connect(driver, path);
+      return connection;
     },
     isDeleted: () => connection?.hasDatabase() === false && !connection.hasLog(),
     close(): void {

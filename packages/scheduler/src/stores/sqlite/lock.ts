@@ -1,15 +1,22 @@
 // Schedulers hold a shared lock on the file `FILE-lock`. A program that needs the database to
-// itself holds that lock exclusively: a fleet's server, `lockSqlite`, and releases that allowed
-// only one process.
+// itself holds that lock exclusively: a fleet's server, `lockSqlite`, a process with a
+// `SharingHazard`, and releases that allowed only one process.
 
 import { statSync, utimesSync } from "node:fs";
 import { StoreError } from "../../model/errors.ts";
 import type { SqliteDriver } from "./driver.ts";
 import { explained, isBusy } from "./errors.ts";
-import { descriptorsOf, holdsLock, type Inode, inodeAt, isSameInode, realPath } from "./inodes.ts";
+import { descriptorsOf, holdsLock, inodeAt, isSameInode, realPath } from "./inodes.ts";
+import { type SharingHazard, sharingHazard } from "./sharing.ts";
 import { execEach } from "./statement.ts";
 
 export type LockMode = "shared" | "exclusive";
+
+interface LockRequest {
+  readonly mode: LockMode;
+  /** Why the lock is exclusive although the store asked for a shared one. */
+  readonly hazard?: SharingHazard | undefined;
+}
 
 /** A lock on a database. The operating system releases it when the process ends. */
 export interface Lock {
@@ -23,27 +30,16 @@ export interface Lock {
   /** Sets the lock file's timestamp, which tells others that a process waits to write. */
   touch(): void;
   wasTouched(withinMs: number): boolean;
-  /**
-   * Tells other processes that this one has opened the database, by setting the lock file's
-   * timestamp. The timestamp is backdated, so that it is not mistaken for a `touch`.
-   */
-  announceOpen(): void;
-  /** Whether another process has set the timestamp since `announceOpen`. */
-  hasSeenOthers(): boolean;
   close(): void;
 }
 
 export const IN_MEMORY = ":memory:";
-
-const OPEN_BACKDATE_MS = 1_000;
 
 const NO_LOCK: Lock = {
   renew() {},
   isAlone: () => true,
   touch() {},
   wasTouched: () => false,
-  announceOpen() {},
-  hasSeenOthers: () => false,
   close() {},
 };
 
@@ -57,8 +53,9 @@ export function takeLock(Driver: SqliteDriver, path: string, mode: LockMode): Lo
   // Check descriptors first: opening and closing the lock file would release a lock that this
   // process holds through another driver.
   if (descriptorsOf(inodeAt(file)).some(holdsLock)) throw usedByThisProcess(path);
-  let current: ReturnType<typeof acquire> | undefined = acquire(Driver, path, mode);
-  const timestamp = timestampOf(file);
+  const hazard = mode === "shared" ? sharingHazard(Driver, path) : undefined;
+  const request: LockRequest = { mode: hazard ? "exclusive" : mode, hazard };
+  let current: ReturnType<typeof acquire> | undefined = acquire(Driver, path, request);
   const close = (): void => {
     current?.connection.close();
     current = undefined;
@@ -66,17 +63,15 @@ export function takeLock(Driver: SqliteDriver, path: string, mode: LockMode): Lo
   const renew = (): void => {
     if (current?.isIntact()) return;
     close();
-    // A new lock file can get the inode number of the deleted one.
-    if (inodeAt(file) === undefined) timestamp.forget();
-    current = acquire(Driver, path, mode);
+    current = acquire(Driver, path, request);
   };
   return {
     renew,
     isAlone() {
-      if (mode === "exclusive") return true;
+      if (request.mode === "exclusive") return true;
       close();
       try {
-        acquire(Driver, path, "exclusive").connection.close();
+        acquire(Driver, path, { mode: "exclusive" }).connection.close();
         return true;
       } catch {
         return false;
@@ -84,9 +79,14 @@ export function takeLock(Driver: SqliteDriver, path: string, mode: LockMode): Lo
         renew();
       }
     },
-    touch: () => timestamp.set(Date.now()),
-    announceOpen: () => timestamp.set(Date.now() - OPEN_BACKDATE_MS),
-    hasSeenOthers: timestamp.wasSetByOthers,
+    touch() {
+      try {
+        utimesSync(file, Date.now() / 1000, Date.now() / 1000);
+      } catch {
+        // Only the file's owner may set its time. Without the signal, this process still gets the
+        // write lock whenever that is free.
+      }
+    },
     wasTouched(withinMs) {
       try {
         return Math.abs(Date.now() - statSync(file).mtimeMs) < withinMs;
@@ -105,49 +105,20 @@ export function usedByThisProcess(path: string): StoreError {
 
 const lockFileOf = (path: string) => `${realPath(path)}-lock`;
 
-/** Sets a file's modification time, and detects whether another process has set it. */
-function timestampOf(file: string) {
-  let known: Inode | undefined;
-  let hasChanged = false;
-  const wasSetByOthers = (): boolean => {
-    if (hasChanged) return true;
-    const current = inodeAt(file);
-    hasChanged = isSameInode(current, known) && current?.mtimeNs !== known?.mtimeNs;
-    known = current;
-    return hasChanged;
-  };
-  return {
-    wasSetByOthers,
-    set(epochMs: number): void {
-      const isTracked = !wasSetByOthers();
-      try {
-        utimesSync(file, epochMs / 1000, epochMs / 1000);
-      } catch {
-        // Only the file's owner may set its time. Without the signal, this process still gets the
-        // write lock whenever that is free.
-      }
-      if (isTracked) known = inodeAt(file);
-    },
-    forget(): void {
-      known = undefined;
-    },
-  };
-}
-
 const STATEMENTS: Readonly<Record<LockMode, readonly string[]>> = {
   shared: ["begin", "select 1 from sqlite_master"],
   exclusive: ["pragma locking_mode = exclusive", "begin exclusive"],
 };
 
-function acquire(Driver: SqliteDriver, path: string, mode: LockMode) {
+function acquire(Driver: SqliteDriver, path: string, request: LockRequest) {
   const file = lockFileOf(path);
   let connection: InstanceType<SqliteDriver> | undefined;
   try {
     connection = new Driver(file);
-    execEach(connection, ["pragma busy_timeout = 0", ...STATEMENTS[mode]]);
+    execEach(connection, ["pragma busy_timeout = 0", ...STATEMENTS[request.mode]]);
   } catch (error) {
     connection?.close();
-    throw isBusy(error) ? usedByAnotherProcess(path, mode, error) : explained(error);
+    throw isBusy(error) ? usedByAnotherProcess(path, request, error) : explained(error);
   }
   const inode = inodeAt(file);
   const descriptors = descriptorsOf(inode).filter(holdsLock);
@@ -156,13 +127,18 @@ function acquire(Driver: SqliteDriver, path: string, mode: LockMode) {
   return { connection, isIntact };
 }
 
-function usedByAnotherProcess(path: string, mode: LockMode, cause: unknown): StoreError {
+function usedByAnotherProcess(
+  path: string,
+  { mode, hazard }: LockRequest,
+  cause: unknown,
+): StoreError {
+  const reason = `another process uses ${path}`;
+  if (hazard) return new StoreError("inUse", `${reason}, and ${hazard.reason}`, hazard.help, cause);
   if (mode === "exclusive") {
-    const help = "stop every other process that has it open";
-    return new StoreError("inUse", `another process uses ${path}`, help, cause);
+    return new StoreError("inUse", reason, "stop every other process that has it open", cause);
   }
   const help =
     "stop that process: it is an earlier release of @mesh/scheduler, a fleet server, " +
-    "or one that uses lockSqlite or { exclusive: true }";
-  return new StoreError("inUse", `another process uses ${path} exclusively`, help, cause);
+    "or one that uses lockSqlite, { exclusive: true } or a SQLite with the WAL-reset bug";
+  return new StoreError("inUse", `${reason} exclusively`, help, cause);
 }

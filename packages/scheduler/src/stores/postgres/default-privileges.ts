@@ -1,5 +1,3 @@
-// Setups in which a store opens and runs Jobs, but can lose them or expose them to other roles.
-
 import { isStoreError } from "../../model/errors.ts";
 import type { Row } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
@@ -9,17 +7,9 @@ import type { Calls } from "./calls.ts";
 import { schedulerMigrations } from "./migrations/list.ts";
 import { PUBLIC_CALLS } from "./migrations/routines.ts";
 
-const SHARED_SESSION: StoreWarning = {
-  code: "sharedSession",
-  message:
-    "the server is PGlite, which has one session for all connections, so with several of them " +
-    "calls can hang and enqueued Jobs can be lost\n" +
-    "help: use PostgreSQL, or one pool with max: 1, and runDue instead of start",
-};
-
 /**
- * The server's version, and the other roles that can reach the Jobs through default privileges. $1
- * is the schema, $2 its tables and views, and $3 the functions that run with their owner's rights.
+ * The other roles that can reach the Jobs through default privileges. $1 is the schema, $2 its
+ * tables and views, and $3 the functions that run with their owner's rights.
  *
  * A role counts if it has a privilege on one of these, that object's owner has a default privilege
  * for it, and it may use the schema. So a role that has only the grants of `grantsSql` does not,
@@ -32,8 +22,7 @@ const INSPECTION = `
     union all
     select 'f', proowner, proacl from pg_proc
       where oid = any(array(select to_regprocedure(unnest($3::text[]))::oid)))
-  select version() as version,
-    string_agg(distinct case granted.grantee when 0 then 'public'
+  select string_agg(distinct case granted.grantee when 0 then 'public'
       else granted.grantee::regrole::text end, ', ') as roles
   from objects o
   join pg_namespace n on n.nspname = $1
@@ -50,21 +39,17 @@ const INSPECTION = `
     when pg_has_role(granted.grantee, 'usage') and not pg_has_role(o.owner, 'usage') then false
     else has_schema_privilege(granted.grantee, n.oid, 'usage') end`;
 
-/**
- * Warns of hosting that can lose or expose Jobs: PGlite with several connections, and default
- * privileges for other roles.
- */
-export async function hostingWarnings(
+/** The warning for a schema whose Jobs other roles can reach through default privileges. */
+export async function exposureWarning(
   calls: Calls,
   schema: string,
-  isSingleClient: boolean,
-): Promise<readonly StoreWarning[]> {
+): Promise<StoreWarning | undefined> {
   const qualified = (name: string): string => `${quoteName(schema)}.${name}`;
   const { migrations, stepsTable } = schedulerMigrations(schema);
   const declared = migrations.flatMap(({ tables = [], views = [] }) => [...tables, ...views]);
   const tables = [...new Set([stepsTable, ...declared])].map(qualified);
   const functions = PUBLIC_CALLS.map(qualified);
-  const [{ version, roles } = {}] = await calls
+  const [{ roles } = {}] = await calls
     .withSession(({ runBare }) => runBare(INSPECTION, [schema, tables, functions]))
     // Ignore other errors: a restricted role, or a PostgreSQL-compatible server, may be unable to
     // read these catalogs and still run Jobs.
@@ -72,16 +57,11 @@ export async function hostingWarnings(
       if (isStoreError(error) && error.code === "unreachable") throw error;
       return [];
     });
-  const warnings: StoreWarning[] = [];
-  // Older releases of PGlite show only their compiler, Emscripten, in `version()`.
-  if (/PGlite|Emscripten/.test(String(version)) && !isSingleClient) warnings.push(SHARED_SESSION);
-  if (roles) {
-    const message =
-      `default privileges let ${roles} read or change the Jobs in the schema ${schema}\n` +
-      "help: use a schema without default privileges, or run as the owner: " +
-      `revoke all on ${tables.join(", ")} from ${roles}; ` +
-      `revoke all on function ${functions.join(", ")} from ${roles};`;
-    warnings.push({ code: "exposedSchema", message });
-  }
-  return warnings;
+  if (!roles) return undefined;
+  const message =
+    `default privileges let ${roles} read or change the Jobs in the schema ${schema}\n` +
+    "help: use a schema without default privileges, or run as the owner: " +
+    `revoke all on ${tables.join(", ")} from ${roles}; ` +
+    `revoke all on function ${functions.join(", ")} from ${roles};`;
+  return { code: "exposedSchema", message };
 }
