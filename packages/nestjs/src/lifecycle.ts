@@ -8,6 +8,7 @@ import { Logger } from "@nestjs/common";
 import type { DiscoveryService } from "@nestjs/core";
 import { checkFactories, checkMethods, discover, type Provider } from "./discovery.ts";
 import { checkOptions, type MeshModuleOptions } from "./options.ts";
+import { drainOnSignal } from "./signals.ts";
 
 export const LIFECYCLE: symbol = Symbol.for("@mesh/nestjs/lifecycle");
 
@@ -43,7 +44,9 @@ export function createLifecycle(
     throw new TypeError('MeshModule: schedules need an owner: add the option owner: "my-service"');
   }
   const scheduler = createScheduler({ ...settings, work });
+  const drain = (): Promise<void> => scheduler.stop({ drainSeconds });
   let isProvided = false;
+  let ignoreSignals: (() => void) | undefined;
   const hooks: Hooks = {
     async onApplicationBootstrap() {
       try {
@@ -61,13 +64,14 @@ export function createLifecycle(
           }
         }
         await scheduler.start({ concurrency, prefetch });
+        ignoreSignals = drainOnSignal(drain);
       } catch (error) {
         // Nest calls no shutdown hooks after a failed start.
         await scheduler.stop();
         throw error;
       }
     },
-    onModuleDestroy: () => scheduler.stop({ drainSeconds }),
+    onModuleDestroy: () => drain().finally(ignoreSignals),
     // Nest serves requests until just before this hook, and an enqueue reopens the store.
     onApplicationShutdown: () => scheduler.stop(),
   };
