@@ -14,7 +14,6 @@ import { type Consumer, installPacked } from "./packed.ts";
 
 const guide = readFileSync(new URL("../../../docs/library/nextjs.md", import.meta.url), "utf8");
 const blocks = [...guide.matchAll(/^```[jt]s\n\/\/ (\S+)\n(.*?)^```$/gms)];
-const [, startCommand = ""] = /^```sh\n(.*)$/m.exec(guide) ?? [];
 
 const NEXT = ["next", "react", "react-dom", "typescript", "@types/node", "@types/react"];
 const NODE = process.env.MESH_TEST_NODE_24 ?? process.execPath;
@@ -146,10 +145,10 @@ describe.runIf(process.env.MESH_TEST_POSTGRES_URL)("the recipe of the Next.js gu
     expect(await build.closed, build.output()).toEqual([0, null]);
     expect(build.output()).not.toMatch(/warning/i);
 
-    const withoutDatabase = run(`${startCommand} ${LOOPBACK}`, { PGHOST: consumer.folder });
+    const withoutDatabase = run(`next start ${LOOPBACK}`, { PGHOST: consumer.folder });
     await expect.poll(() => withoutDatabase.child.exitCode, POLL).toBe(1);
 
-    const { child, output, observer, get, enqueue, resultOf } = await serve(startCommand);
+    const { child, output, observer, get, enqueue, resultOf } = await serve("next start");
     for (const path of ["/route", "/page"]) {
       expect(await resultOf(await enqueue(path))).toEqual({ edition: 0, attempt: 1 });
     }
