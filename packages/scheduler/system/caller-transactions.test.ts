@@ -25,7 +25,7 @@ async function setUp() {
   const enqueue = (id: string, transaction: unknown = client) =>
     scheduler.enqueue({ work: "plain", id }, { transaction });
   const ids = async () => (await scheduler.jobs()).items.map(({ id }) => id).sort();
-  return { scheduler, store, pool, client, enqueue, ids };
+  return { scheduler, store, schema, pool, client, enqueue, ids };
 }
 
 const CONNECTIONS: Record<string, (client: pg.PoolClient) => unknown> = {
@@ -38,13 +38,15 @@ const CONNECTIONS: Record<string, (client: pg.PoolClient) => unknown> = {
 };
 
 describe.runIf(serverUrl).each(Object.entries(CONNECTIONS))("%s", (_, connectionOf) => {
-  it("stores Jobs at once without a transaction", async () => {
+  it("is refused without a transaction, in an empty database and later", async () => {
     const { scheduler, client, enqueue, ids } = await setUp();
     const transaction = connectionOf(client);
-    await enqueue("a", transaction);
-    await scheduler.enqueue({ work: "mail", id: "b", after: ["a"] }, { transaction });
-    expect(await ids()).toEqual(["a", "b"]);
-    await expect(scheduler.cancel("a", { transaction })).rejects.toThrow(/begin one first/);
+    const refusal = { code: "invalidTransaction", message: expect.stringMatching(/begin one/) };
+    await expect(enqueue("a", transaction)).rejects.toMatchObject(refusal);
+    await scheduler.enqueue({ work: "plain", id: "b" });
+    await expect(enqueue("c", transaction)).rejects.toMatchObject(refusal);
+    await expect(scheduler.cancel("b", { transaction })).rejects.toMatchObject(refusal);
+    expect(await ids()).toEqual(["b"]);
   });
 
   it("keeps no Job that stood beside a rejection, from an empty database on", async () => {
@@ -82,6 +84,12 @@ describe.runIf(serverUrl)("a call with a transaction", () => {
     expect(await ids()).toEqual([]);
   });
 
+  it("is refused on a pool behind a wrapper", async () => {
+    const { pool, enqueue, ids } = await setUp();
+    await expect(enqueue("a", { query: pool.query.bind(pool) })).rejects.toThrow(/begin one first/);
+    expect(await ids()).toEqual([]);
+  });
+
   it("sends a plain enqueue at once, as one statement", async () => {
     const { client, enqueue, ids } = await setUp();
     await ids();
@@ -94,18 +102,19 @@ describe.runIf(serverUrl)("a call with a transaction", () => {
   });
 
   it("never stores a dependency on a request that became no Job", async () => {
-    const { scheduler, store, client } = await setUp();
+    const { scheduler, schema, client } = await setUp();
     const seen = new Set<string>();
     const transaction = {
       async query(text: string, values: unknown[]) {
         const result = await client.query(text, values);
-        const edges = await store.jobData.dependencies([{ namespace: "default", id: "last" }]);
-        for (const { afterId } of edges) seen.add(afterId);
+        const edges = await client.query(`select after_id from ${schema}.dependencies`);
+        for (const { after_id: id } of edges.rows) seen.add(id);
         return result;
       },
     };
     const keyed = (id: string) => ({ work: "plain", id, unique: id.slice(-1) });
     await scheduler.enqueue(keyed("old0"));
+    await client.query("begin");
     const last = { work: "plain", id: "last", after: ["new0", "new1"] };
     await scheduler.enqueueMany([...["new0", "old1", "new1"].map(keyed), last], { transaction });
     expect([...seen].sort()).toEqual(["old0", "old1"]);

@@ -83,9 +83,14 @@ it.each(["id", "unique"])(
       work: "mail" as const,
       [field]: `k${i}`,
     }));
+    const commit = async (client: typeof other, batch: typeof jobs) => {
+      await client.query("begin");
+      const added = scheduler.enqueueMany(batch, { transaction: client });
+      return added.finally(() => client.query("commit"));
+    };
     const results = await Promise.all([
-      scheduler.enqueueMany(jobs, { transaction }),
-      scheduler.enqueueMany([...jobs].reverse(), { transaction: other }),
+      commit(transaction, jobs),
+      commit(other, jobs.toReversed()),
     ]);
     expect(results.flat().filter(({ isNew }) => isNew)).toHaveLength(5_000);
   },

@@ -26,6 +26,10 @@ const programOf = (file: string, body: string) => `import { Database } from "bun
   let scheduler = make();
   const enqueue = (id, transaction, fields) =>
     scheduler.enqueue({ work: "a", id, ...fields }, { transaction });
+  const commit = (id, own, fields) => {
+    own.exec("begin");
+    return enqueue(id, own, fields).finally(() => own.exec("commit"));
+  };
   const codeOf = (call) => call.then(() => "resolved", ({ code }) => code);
   console.log(JSON.stringify((await (async () => { ${body} })()) ?? null));
   await scheduler.stop();`;
@@ -37,7 +41,7 @@ describe.runIf(BUN)("bun:sqlite", () => {
   it.each(["{}", "{ driver: Database }"])("runs Jobs with the options %s", async (options) => {
     const body = `scheduler = make(${options});
       await scheduler.start();
-      await enqueue("a", new Database(file), { input: [2 ** 53 - 1, 0.5, "ж😀"] });
+      await commit("a", new Database(file), { input: [2 ** 53 - 1, 0.5, "ж😀"] });
       return { ...(await scheduler.waitFor("a")), received };`;
     const input = [2 ** 53 - 1, 0.5, "ж😀"];
     expect(await inBun(newFile(), body)).toMatchObject({ status: "succeeded", received: input });
@@ -52,7 +56,7 @@ describe.runIf(BUN)("bun:sqlite", () => {
 
   it("is the default in a bundle", async () => {
     const file = newFile();
-    writeFileSync(`${file}.mjs`, programOf(file, `await enqueue("a", new Database(file))`));
+    writeFileSync(`${file}.mjs`, programOf(file, `await commit("a", new Database(file))`));
     await bun("build", `${file}.mjs`, "--target=bun", "--minify", `--outfile=${file}.js`);
     await bun(...RUN, `${file}.js`);
     expect(inOtherProcess(file)).toEqual(["a"]);
@@ -135,7 +139,7 @@ describe.runIf(BUN)("bun:sqlite", () => {
   it("leaves no statement that keeps a connection open", async () => {
     const body = `await scheduler.counts();
       const own = new Database(file);
-      await enqueue("a", own);
+      await commit("a", own);
       own.close(true);
       await enqueue("b");
       await scheduler.stop();
@@ -166,7 +170,7 @@ describe.runIf(BUN)("bun:sqlite", () => {
     connectionTo(busy).exec("begin immediate");
     writeFileSync(damaged, "not a database ".repeat(100));
     const refused = `scheduler = make({ migrate: false });
-      return codeOf(enqueue("a", new Database(file)))`;
+      return codeOf(commit("a", new Database(file)))`;
     expect(await inBun(busy, refused)).toBe("inUse");
     expect(await inBun(damaged, `return codeOf(enqueue("a"))`)).toBe("damaged");
     expect(await inBun(`${newFile()}/a.db`, `return codeOf(enqueue("a"))`)).toBe("notWritable");

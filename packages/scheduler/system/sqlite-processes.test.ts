@@ -162,6 +162,7 @@ it.each([
   const refusal = { code: "inUse", message: expect.stringContaining("exclusively") };
   await expect(sharing.run(enqueue("refused"))).rejects.toMatchObject(refusal);
   const inTransaction = `const transaction = new DatabaseSync(file);
+    transaction.exec("begin");
     await scheduler.enqueue({ work: "quick", id: "refused" }, { transaction })`;
   await expect(sharing.run(inTransaction)).rejects.toMatchObject(refusal);
   await exclusive.kill();

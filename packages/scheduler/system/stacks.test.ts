@@ -88,8 +88,8 @@ describe.runIf(hasPostgres).each(Object.entries(libraries))("a transaction of %s
     const spec = expect.stringContaining(JSON.stringify(input));
     expect(stored.rows).toEqual(["kept", "later"].map((id) => ({ id, spec })));
     await borrow?.(async (connection) => {
-      await enqueue("at-once")(connection);
-      expect(await scheduler.job("at-once")).toBeDefined();
+      await expect(enqueue("outside")(connection)).rejects.toThrow(/begin one first/);
+      expect(await scheduler.job("outside")).toBeUndefined();
     });
   });
 

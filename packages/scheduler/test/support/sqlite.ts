@@ -39,7 +39,12 @@ export function schedulerOn(store: Store, a: () => unknown = () => undefined) {
   onTestFinished(() => scheduler.stop({ drainSeconds: 0 }));
   const enqueue = (id: string, transaction?: unknown) =>
     scheduler.enqueue({ work: "a", id }, { transaction });
-  return { scheduler, warnings, enqueue };
+  /** Enqueues in a transaction of its own on this connection. */
+  const commit = (id: string, own: { exec(sql: string): void }) => {
+    own.exec("begin");
+    return enqueue(id, own).finally(() => own.exec("commit"));
+  };
+  return { scheduler, warnings, enqueue, commit };
 }
 
 export function connectionTo(file: string, options = {}) {

@@ -112,8 +112,12 @@ export const isCallerRun = (run: Run): run is CallerRun => "call" in run;
 export async function checkOpen(run: Run): Promise<void> {
   const isMarked = isCallerRun(run) && run.call.mark !== undefined;
   if (await (isMarked ? isInTransaction(run.call) : keepsXid(run))) return;
+  throw notOpen();
+}
+
+function notOpen(): Error {
   const help = "begin one first, and send every query on its connection";
-  throw typeError("invalidTransaction", `transaction is not an open transaction: ${help}`);
+  return typeError("invalidTransaction", `transaction is not an open transaction: ${help}`);
 }
 
 async function keepsXid(run: Run): Promise<boolean> {
@@ -133,7 +137,8 @@ async function runGuarded(call: Call, statement: Statement): Promise<readonly Ro
     call.isInTransaction = Promise.resolve(true);
     return send(call, statement, setsMark);
   }
-  const guard = mark && (await isInTransaction(call)) ? hasMark : undefined;
+  if (mark && !(await isInTransaction(call))) throw notOpen();
+  const guard = mark && hasMark;
   if (canBeGuarded) return send(call, statement, guard);
   // A migration or repair cannot contain the guard, so check the mark in a statement before it.
   // Such a statement is harmless even if it then runs in another transaction.

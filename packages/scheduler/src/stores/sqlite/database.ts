@@ -30,6 +30,7 @@ import {
   atomically,
   bindCall,
   checkConnection,
+  checkInTransaction,
   checkStillOpen,
   isInTransaction,
   unbound,
@@ -123,6 +124,7 @@ export function sqliteDatabase(
       // Await only if necessary, because a synchronous transaction callback ends at the first
       // await. Only Knex gives a promise, and its callbacks are asynchronous.
       const own = checked(unbound(found instanceof Promise ? await found : found));
+      checkInTransaction(own);
       prepareWithin(own);
       return bindCall(own, call);
     },

@@ -53,9 +53,9 @@ it("a transaction during which the log is deleted is stored once", async () => {
 });
 
 it("writes are refused until the service closes its connection to a deleted log", async () => {
-  const { file, enqueue } = await withOneJob();
+  const { file, enqueue, commit } = await withOneJob();
   const own = connectionTo(file);
-  await enqueue("first", own);
+  await commit("first", own);
   loseLog(file);
   own.exec("begin immediate");
   await expect(enqueue("refused", own)).rejects.toMatchObject({ code: "inUse" });
@@ -79,9 +79,9 @@ it("a connection that is opened between the loss and the recovery is refused too
 });
 
 it("writes are refused while the database is gone or replaced", async () => {
-  const { file, enqueue } = await withOneJob();
+  const { file, enqueue, commit } = await withOneJob();
   const own = connectionTo(file);
-  await enqueue("first", own);
+  await commit("first", own);
   renameSync(file, `${file}-moved`);
   await expect(enqueue("refused")).rejects.toMatchObject({ code: "damaged" });
   copyFileSync(`${file}-moved`, file);

@@ -83,11 +83,11 @@ describe("while another connection writes", () => {
     expect(statSync(`${file}-lock`).mtimeMs).toBeGreaterThan(1_000);
   });
 
-  it.each(["begin", "select 1"])("a caller's connection after %s is told to wait", async (sql) => {
+  it("a caller's deferred transaction is told to wait", async () => {
     const { file, other, enqueue } = await withOneJob();
     other.exec("begin immediate");
     const own = connectionTo(file);
-    own.exec(sql);
+    own.exec("begin");
     const error = { code: "inUse", message: expect.stringMatching(/help: .*busy_timeout/) };
     await expect(enqueue("second", own)).rejects.toMatchObject(error);
     expect(own.prepare("pragma busy_timeout").all()).toEqual([{ timeout: 0 }]);
@@ -205,6 +205,7 @@ describe("migrate: false", () => {
     const before = schema();
     const { enqueue } = schedulerOn(sqliteStore(file, { migrate: false }));
     await expect(enqueue("a")).rejects.toThrow(message);
+    own.exec("begin");
     await expect(enqueue("a", own)).rejects.toThrow(message);
     expect(schema()).toEqual(before);
   });

@@ -41,17 +41,24 @@ it("a transaction on another database is refused, also as the first call", async
   expect(other.prepare("select name from sqlite_master").all()).toEqual([]);
 });
 
-it("a transaction may be the first call, or reach the file by a link or attachment", async () => {
+it("a connection without a transaction is refused, also as the first call", async () => {
   const file = newFile();
   const { enqueue, scheduler } = schedulerOn(sqliteStore(file));
-  const first = connectionTo(file);
-  first.exec("begin immediate");
-  await enqueue("first", first);
-  first.exec("commit");
-  await enqueue("linked", connectionTo(linkTo(file)));
+  const own = connectionTo(file);
+  await expect(enqueue("a", own)).rejects.toThrow(/begin one first/);
+  await scheduler.counts();
+  await expect(enqueue("a", own)).rejects.toMatchObject({ code: "invalidTransaction" });
+  expect(await scheduler.job("a")).toBeUndefined();
+});
+
+it("a transaction may be the first call, or reach the file by a link or attachment", async () => {
+  const file = newFile();
+  const { commit, scheduler } = schedulerOn(sqliteStore(file));
+  await commit("first", connectionTo(file));
+  await commit("linked", connectionTo(linkTo(file)));
   const other = connectionTo(":memory:");
   other.prepare("attach ? as jobs").run(file);
-  await enqueue("attached", other);
+  await commit("attached", other);
   for (const id of ["first", "linked", "attached"]) expect(await scheduler.job(id)).toBeDefined();
 });
 
