@@ -54,7 +54,7 @@ export async function checkHealth(
  * text that was written with this encoding reads correctly with no other.
  */
 async function encodingWarning(run: Run, schema: string, client: string): Promise<StoreWarning> {
-  const reason = `client_encoding is ${client}, but pg sends UTF8, so other clients misread all but ASCII`;
+  const reason = `client_encoding is ${client}, not UTF8, so other clients misread all but ASCII`;
   const help = "remove the statement that sets client_encoding on the connections of this pool";
   const from = `select from ${quoteName(schema)}`;
   const stored = await run(`${from}.jobs union all ${from}.schedules limit 1`, []);

@@ -179,7 +179,7 @@ function guardedConnection(
     writable(): Connection {
       const current = intact();
       if (current.hasSecondCopy()) {
-        const reason = `a second copy of SQLite in this process has ${path} open, and can corrupt it`;
+        const reason = `a second copy of SQLite in this process has ${path} open`;
         throw new StoreError("inUse", reason, `${ONE_DRIVER}, or give the store a file of its own`);
       }
       if (!canWarn() || !current.hasLostLock()) return current;

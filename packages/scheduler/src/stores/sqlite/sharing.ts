@@ -16,26 +16,31 @@ const NETWORK_TYPES = [0x6969, 0x517b, 0xff534d42, 0xfe534d42];
 /** Why this process must not share the database at `path`, or undefined if it may. */
 export function sharingHazard(driver: SqliteDriver, path: string): SharingHazard | undefined {
   const [row] = withScratch(driver, (scratch) => query(scratch, "select sqlite_version() as name"));
-  if (hasWalResetBug(String(row?.name))) {
+  return hazardOf(String(row?.name), fileSystemOf(path));
+}
+
+/** The same for a version of SQLite, and the type of a file system as `statfs` reports it. */
+export function hazardOf(version: string, fileSystem: number): SharingHazard | undefined {
+  if (hasWalResetBug(version)) {
     return {
-      reason: `SQLite ${row?.name} has the WAL-reset bug, which can corrupt a shared database`,
+      reason: `SQLite ${version} has the WAL-reset bug, which can corrupt a shared database`,
       help:
         "give every process SQLite 3.51.3 or later, as in Node.js 22.22.3 or 24.15, " +
         "better-sqlite3 12.8 or @photostructure/sqlite",
     };
   }
-  if (!isOnNetwork(path)) return undefined;
+  if (!NETWORK_TYPES.includes(fileSystem)) return undefined;
   return {
     reason: "machines cannot share a write-ahead log on a network file system",
     help: "move the file to a local disk, or use PostgreSQL",
   };
 }
 
-function isOnNetwork(path: string): boolean {
+function fileSystemOf(path: string): number {
   try {
-    return NETWORK_TYPES.includes(statfsSync(dirname(path)).type >>> 0);
+    return statfsSync(dirname(path)).type >>> 0;
   } catch {
     // Opening the file reports a missing folder.
-    return false;
+    return 0;
   }
 }

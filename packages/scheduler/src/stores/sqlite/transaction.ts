@@ -153,7 +153,7 @@ const refusal = (reason: string) => typeError("invalidTransaction", `transaction
  */
 interface Binding {
   readonly connection: SqliteDatabase;
-  /** Whether the call's transaction is still open. It is `unwatched` until the call first awaits. */
+  /** Whether the call's transaction is still open; `unwatched` until the call first awaits. */
   state: "unwatched" | "open" | "ended";
   hasWritten: boolean;
 }

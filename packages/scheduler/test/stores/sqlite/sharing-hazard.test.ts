@@ -1,14 +1,6 @@
-import { statfsSync } from "node:fs";
-import { DatabaseSync } from "@photostructure/sqlite";
-import { expect, it, vi } from "vitest";
+import { expect, it } from "vitest";
 import { hasWalResetBug } from "../../../src/stores/sqlite/driver.ts";
-import { sharingHazard } from "../../../src/stores/sqlite/sharing.ts";
-import { newFile } from "../../support/sqlite.ts";
-
-vi.mock("node:fs", async (load) => {
-  const fs = await load<typeof import("node:fs")>();
-  return { ...fs, statfsSync: vi.fn(fs.statfsSync) };
-});
+import { hazardOf } from "../../../src/stores/sqlite/sharing.ts";
 
 it.each(["3.7.0", "3.44.5", "3.45.0", "3.49.9", "3.50.6", "3.51.0", "3.51.2"])(
   "SQLite %s has the WAL-reset bug",
@@ -26,6 +18,5 @@ it.each([
   ["ext4", 0xef53, true],
   ["overlayfs", 0x794c7630, true],
 ])("processes may share a file on %s (%i): %s", (_, type, mayShare) => {
-  vi.mocked(statfsSync).mockReturnValueOnce({ type } as ReturnType<typeof statfsSync>);
-  expect(sharingHazard(DatabaseSync, newFile()) === undefined).toBe(mayShare);
+  expect(hazardOf("3.53.1", type) === undefined).toBe(mayShare);
 });
