@@ -7,7 +7,7 @@ import { inChromium, openPage, startBrowser, WIDE, waitForText } from "./browser
 import { startDashboardService } from "./dashboard-service.ts";
 import { INCIDENT } from "./incident.ts";
 import { startIncidentWithHistory } from "./incident-history.ts";
-import { MEDIA_LIMITS, startMedia } from "./media.ts";
+import { startMedia } from "./media.ts";
 import { startOutage } from "./outage.ts";
 import { MORNING, shopWork, writeShop } from "./shop.ts";
 
@@ -63,7 +63,7 @@ inChromium("the documentation's screenshots", () => {
   it("show a queue's limits", async () => {
     const service = await startMedia();
     onTestFinished(service.stop);
-    await service.scheduler.setLimits("media", { ...MEDIA_LIMITS, concurrency: { global: 1 } });
+    await service.scheduler.setLimits("media", { concurrency: { global: 1 } });
     await save(await open(service, "#/overview?work=thumbnail", "In the code"), "limits.png", 600);
   });
 

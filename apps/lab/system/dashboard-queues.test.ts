@@ -82,7 +82,7 @@ inChromium("queues in the dashboard", () => {
 
   it("shows a read-only user an override, and refuses their changes", async () => {
     const { page, url, scheduler, queue } = await open("#/overview?work=thumbnail", "read");
-    await scheduler.setLimits("media", {});
+    await scheduler.setLimits("media", { concurrency: null, rateLimit: null });
     await waitForText(page, "In the code: 4 in total");
     expect((await page.getByRole("button").allTextContents()).join()).not.toMatch(/limits|Pause/);
     for (const path of ["limits?global=1", "reset-limits"]) {

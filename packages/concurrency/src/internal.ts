@@ -10,6 +10,8 @@ export { ineffectiveSettings } from "./edit/ineffective-settings.ts";
 export { resolveOccurrence } from "./explain/decision.ts";
 export { explainWait, type RunTimes } from "./explain/wait.ts";
 export { type DueJobs, decideBacklog } from "./flow/backlog.ts";
+export { checkLimitChanges } from "./flow/limits.ts";
+export { applyPatch, type LimitPatch, patchOf, replacingPatch } from "./flow/override.ts";
 export {
   compareQueued,
   type Debounce,

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import type { FlowLimits } from "@mesh/concurrency";
+import type { LimitChanges } from "@mesh/concurrency";
 import { DatabaseSync } from "@photostructure/sqlite";
 import * as main from "../src/index.ts";
 import { applyRetention } from "../src/jobs/maintenance.ts";
@@ -81,7 +81,7 @@ function withoutChance(scenario: Scenario, marginSeconds: number): Scenario {
   const { release, steps } = scenario;
   const overrides = steps.flatMap(({ action }) =>
     action.kind === "call" && action.method === "setLimits"
-      ? ((action.args[1] ?? []) as FlowLimits)
+      ? ((action.args[1] ?? []) as LimitChanges)
       : [],
   );
   const limits = [...Object.values({ ...release.work, ...release.queues }), ...overrides];

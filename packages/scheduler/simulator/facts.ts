@@ -1,4 +1,11 @@
-import type { EnqueuedJob, FlowLimits, PauseOptions, SendOptions } from "../src/index.ts";
+import { applyPatch, type LimitPatch, patchOf } from "@mesh/concurrency/internal";
+import type {
+  EnqueuedJob,
+  FlowLimits,
+  LimitChanges,
+  PauseOptions,
+  SendOptions,
+} from "../src/index.ts";
 import { groupBy } from "../src/model/collections.ts";
 import {
   type Attempt,
@@ -93,10 +100,23 @@ export function limitsOf(journal: Journal, work: string): readonly FlowLimits[] 
   const shared = journal.releases.flatMap((release) =>
     queues.flatMap((name) => release.queues?.[name] ?? []),
   );
-  const overrides = journal.calls
+  const declared = [...definitionsOf(journal, work).filter(({ queue }) => !queue), ...shared];
+  // Any call may have failed or been reset, and concurrent ones apply in either order.
+  const own = journal.calls
     .filter(({ method, args }) => method === "setLimits" && queues.includes(args[0] as string))
-    .flatMap(({ args }) => (args[1] ?? []) as FlowLimits);
-  return [...definitionsOf(journal, work).filter(({ queue }) => !queue), ...shared, ...overrides];
+    .flatMap(({ args }) => (args[1] ? patchOf(args[1] as LimitChanges) : []));
+  const patches = new Map<string, LimitPatch>([["{}", {}]]);
+  for (const patch of own) {
+    for (const earlier of [...patches.values()]) {
+      for (const both of [
+        { ...earlier, ...patch },
+        { ...patch, ...earlier },
+      ]) {
+        patches.set(JSON.stringify(Object.entries(both).sort()), both);
+      }
+    }
+  }
+  return [...patches.values()].flatMap((patch) => declared.map((one) => applyPatch(one, patch)));
 }
 
 /** The values that a field of the Job may have, from the request or from defaults. */

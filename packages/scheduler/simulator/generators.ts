@@ -325,7 +325,11 @@ export const CALLS: {
   resumeWork: [3, work, some({ namespace, group }, 0.4)],
   workers: [1],
   queues: [1],
-  setLimits: [2, one("a", "b", "q", "q"), fc.oneof(limits, one(null))],
+  setLimits: [
+    2,
+    one("a", "b", "q", "q"),
+    fc.oneof(limits, one(null, { concurrency: { global: null } }, { rateLimit: null })),
+  ],
   runDue: [2, some({ maxSeconds: one(1, 10), concurrency: count }, 0.5, ["maxSeconds"])],
   apply: [5, schedule, some({ namespace, transaction: briefTransaction }, 0.2)],
   sync: [2, fc.array(schedule, { maxLength: 2 }), some({ owner: key, namespace }, 0.2, ["owner"])],

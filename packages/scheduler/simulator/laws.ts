@@ -290,7 +290,8 @@ function* concurrency(journal: Journal, judged: Tally): Iterable<string> {
     const ofQueue = running.filter((one) => shareQueue(journal, one.work, work, "always"));
     const here = running.filter((one) => one.process === process);
     const group = groupOf(journal, attempt);
-    const inGroup = ofQueue.filter((one) => group && groupOf(journal, one) === group);
+    const inGroup = ofQueue.filter((one) => groupOf(journal, one) === group);
+    const perGroupOf = (one: FlowLimits) => (group ? one.concurrency?.perGroup : undefined);
     const usage = {
       slots: [here, journal.releases[process]?.concurrency ?? 10],
       global: [ofQueue, limitOf((one) => one.concurrency?.global)],
@@ -298,7 +299,7 @@ function* concurrency(journal: Journal, judged: Tally): Iterable<string> {
         here.filter((one) => ofQueue.includes(one)),
         limitOf((one) => one.concurrency?.perProcess),
       ],
-      perGroup: [inGroup, limitOf((one) => (one.ordered ? 1 : one.concurrency?.perGroup))],
+      perGroup: [inGroup, limitOf((one) => (one.ordered ? 1 : perGroupOf(one)))],
     } as const;
     for (const [name, [{ length }, limit]] of Object.entries(usage)) {
       // `runDue` is a second worker in the process.
@@ -337,7 +338,7 @@ function* order(journal: Journal, judged: Tally): Iterable<string> {
   const isInLine = (attempt: Attempt): boolean => {
     const { job } = journal.requests.get(attempt.tag) ?? {};
     const isOrdered = limitsOf(journal, attempt.work).every(({ ordered }) => ordered);
-    return isOrdered && job?.group !== undefined && !job.after && !job.debounce;
+    return isOrdered && job !== undefined && !job.after && !job.debounce;
   };
   const lineOf = (attempt: Attempt): string => {
     const queue = shareQueue(journal, attempt.work, "a", "always") ? "a" : attempt.work;

@@ -59,7 +59,7 @@ export function* waitsOf(journal: Journal): Iterable<Wait> {
       ...disturbed,
       ...pausesOf(journal, works, group),
       ...refusals.filter((one) => works.includes(one.work) && (one.group ?? group) === group),
-      ...predecessorsOf(attempt, queue.isOrdered && group ? works : []),
+      ...predecessorsOf(attempt, queue.isOrdered ? works : []),
     ];
     yield {
       ...usage,
@@ -114,7 +114,13 @@ function queueOf(journal: Journal, work: string): Queue {
     );
   const groupsFull = new Map<string, readonly Span[]>();
   for (const [group, own] of groupBy(attempts, (one) => groupOf(journal, one) ?? "")) {
-    if (group === "") continue;
+    if (group === "") {
+      groupsFull.set(
+        group,
+        full(own, ({ ordered }) => (ordered ? 1 : undefined)),
+      );
+      continue;
+    }
     const spans = full(own, ({ ordered, concurrency }) => (ordered ? 1 : concurrency?.perGroup));
     groupsFull.set(group, [...spans, ...atRate(own, true)]);
   }

@@ -1,4 +1,4 @@
-export type { FlowLimits } from "@mesh/concurrency";
+export type { FlowLimits, LimitChanges } from "@mesh/concurrency";
 export type { Debounce, WaitReason } from "@mesh/concurrency/internal";
 export type { Diagnostic, Instant } from "@mesh/input";
 export { parseRetryAfter } from "@mesh/jobs";

@@ -2,7 +2,9 @@ import pg from "pg";
 import { describe, onTestFinished } from "vitest";
 import type { StoreAt } from "../test/contracts/flow.ts";
 import { jobOptionsContract } from "../test/contracts/job-options.ts";
+import { limitChangesContract } from "../test/contracts/limit-changes.ts";
 import { sharedQueuesContract } from "../test/contracts/shared-queues.ts";
+import { ungroupedOrderContract } from "../test/contracts/ungrouped-order.ts";
 import { manyHandlersContract, virtualClockContract } from "../test/contracts/virtual-clock.ts";
 import { postgresStore } from "../test/support/internal-stores.ts";
 
@@ -23,4 +25,6 @@ describe.skipIf(connectionString === undefined)("on a virtual clock", () => {
   manyHandlersContract("PostgreSQL", postgres);
   jobOptionsContract("PostgreSQL", postgres);
   sharedQueuesContract("PostgreSQL", postgres);
+  limitChangesContract("PostgreSQL", postgres);
+  ungroupedOrderContract("PostgreSQL", postgres);
 });

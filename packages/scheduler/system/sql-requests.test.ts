@@ -232,18 +232,21 @@ describe("an ordered group", () => {
     return { ...fixture, order, worker };
   }
 
-  it("keeps the order of the commits beside a running worker", async () => {
-    const { enqueue, worker, order, begin } = await orderedFixture();
-    await worker.start();
-    const transaction = await begin();
-    for (let n = 0; n < 60; n += 3) {
-      await enqueue("change", n, { group: "a" });
-      await worker.enqueue({ work: "change", input: n + 1, group: "a" });
-      await worker.enqueue({ work: "change", input: n + 2, group: "a" }, { transaction });
-      await transaction.query("commit; begin");
-    }
-    await expect.poll(() => order, WAIT).toEqual([...Array(60).keys()]);
-  });
+  it.each([{ group: "a" }, {}])(
+    "keeps the order of the commits beside a worker: %j",
+    async (of) => {
+      const { enqueue, worker, order, begin } = await orderedFixture();
+      await worker.start();
+      const transaction = await begin();
+      for (let n = 0; n < 60; n += 3) {
+        await enqueue("change", n, of);
+        await worker.enqueue({ work: "change", input: n + 1, ...of });
+        await worker.enqueue({ work: "change", input: n + 2, ...of }, { transaction });
+        await transaction.query("commit; begin");
+      }
+      await expect.poll(() => order, WAIT).toEqual([...Array(60).keys()]);
+    },
+  );
 
   it("gets its earlier Jobs with the one that is looked up, for older workers", async () => {
     const { enqueue, worker, count } = await orderedFixture();
@@ -256,15 +259,20 @@ describe("an ordered group", () => {
     ]);
   });
 
-  it.each(["commit", "rollback"])(
-    "waits for a transaction that has converted its first Job, and no other does: %s",
-    async (end) => {
+  it.each(
+    ["commit", "rollback"].flatMap((end) => [
+      { end, of: { group: "a" } },
+      { end, of: {} },
+    ]),
+  )(
+    "waits for a transaction that has converted its first Job, and no other does: %j",
+    async ({ end, of }) => {
       const { enqueue, worker, order, begin } = await orderedFixture();
-      const id = await enqueue("change", 1, { group: "a" });
+      const id = await enqueue("change", 1, of);
       const transaction = await begin();
       await worker.send(id, "note", 0, { transaction });
-      await enqueue("change", 2, { group: "a" });
-      await worker.enqueue({ work: "change", input: 3, group: "a" });
+      await enqueue("change", 2, of);
+      await worker.enqueue({ work: "change", input: 3, ...of });
       await enqueue("change", "other", { group: "b" });
       await worker.runDue();
       expect(order).toEqual(["other"]);

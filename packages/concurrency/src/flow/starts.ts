@@ -16,8 +16,8 @@ export interface FlowFacts {
   readonly limits: FlowLimits;
   readonly handler: FlowUsage;
   /**
-   * The usage of the Jobs' group. Omit it for Jobs without a group, or to check only the limits of
-   * the handler.
+   * The usage of the Jobs' group. Omit it to check only the limits of the handler, and for Jobs
+   * without a group unless the handler is `ordered`.
    */
   readonly group?: FlowUsage | undefined;
   /** How many of the handler's attempts run in this process, for the limit `perProcess`. */

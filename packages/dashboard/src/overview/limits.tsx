@@ -4,6 +4,7 @@ import { post } from "../api/connection.ts";
 import { ActionButton, to } from "../components/kit.tsx";
 import { Usage } from "../components/usage.tsx";
 import {
+  changedLimits,
   describeLimits,
   isShared,
   otherHandlers,
@@ -103,21 +104,17 @@ const pathOf = ({ queue }: HandlerOverview): string => `queues/${encodeURICompon
 function editLimits(handler: HandlerOverview): Action {
   const { limits, overriddenLimits } = handler.queue;
   const order = limits.ordered ? " Groups stay in order." : "";
-  // Without the parameter the code decides, which would undo an override of the order.
-  const kept = overriddenLimits && { ordered: `${limits.ordered === true}` };
   return {
     name: `Set limits of ${queueLabel(handler)}`,
     will:
-      "They override the code in all processes, also after a deploy, until they are reset. " +
+      "The limits that you change override the code in all processes, until they are reset. " +
       `An empty field means no limit. Running Jobs finish.${order}`,
     scope: [...queueScope(handler), ["In the code", describeLimits(overriddenLimits ?? limits)]],
     fields: fieldsOf(limits),
-    async run({ ratePerGroup, ...given }) {
-      // Emptying both numbers removes the rate limit, whatever the checkbox says.
-      const rate = ratePerGroup && (given.starts ?? given.perSeconds) ? { ratePerGroup } : {};
-      await post(
-        `${pathOf(handler)}/limits?${new URLSearchParams({ ...given, ...rate, ...kept })}`,
-      );
+    async run(form) {
+      const changes = changedLimits(limits, form);
+      if (Object.keys(changes).length === 0) return "No limit was changed.";
+      await post(`${pathOf(handler)}/limits?${new URLSearchParams(changes)}`);
       return `The limits of ${queueLabel(handler)} are overridden.`;
     },
   };

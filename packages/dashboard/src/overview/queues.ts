@@ -44,3 +44,29 @@ export function describeLimits({ concurrency = {}, rateLimit, ordered }: QueueLi
   ];
   return parts.filter(Boolean).join(", ") || "no limits";
 }
+
+/**
+ * The parameters that turn a queue's limits into those of the form, which omits its empty fields.
+ * An untouched limit is left out, so that a later deploy can still change it.
+ */
+export function changedLimits(
+  { concurrency = {}, rateLimit }: QueueLimits,
+  form: Readonly<Record<string, string | undefined>>,
+): Record<string, string> {
+  const isChanged = (name: string, before: number | undefined): boolean =>
+    (form[name] === undefined ? undefined : Number(form[name])) !== before;
+  const names: string[] = (["global", "perProcess", "perGroup"] as const).filter((name) =>
+    isChanged(name, concurrency[name]),
+  );
+  // Emptying both numbers removes the rate limit, whatever the checkbox says.
+  const hasRate = (form.starts ?? form.perSeconds) !== undefined;
+  const isPerGroup = form.ratePerGroup !== undefined;
+  const hasNewScope = hasRate && isPerGroup !== (rateLimit?.perGroup === true);
+  const hasNewRate =
+    isChanged("starts", rateLimit?.starts) || isChanged("perSeconds", rateLimit?.perSeconds);
+  if (hasNewRate || hasNewScope) names.push("starts", "perSeconds");
+  return {
+    ...Object.fromEntries(names.map((name) => [name, form[name] ?? "null"])),
+    ...(hasNewScope && { ratePerGroup: `${isPerGroup}` }),
+  };
+}

@@ -34,6 +34,7 @@ create table handlers (
   queue text,
   is_queue_only boolean not null default false,
   override text,
+  patch text,
   primary key (work)
 );
 create index handlers_of_queue on handlers (queue, work) where queue is not null;
@@ -164,6 +165,8 @@ create index jobs_requeued on jobs (work, due_at)
   where history is not null and due_at is not null and worker is null;
 create index jobs_sorted on jobs (work, group_key, priority desc, due_at, seq)
   where due_at is not null and worker is null and lane = 'sorted';
+create index jobs_ungrouped on jobs (work, seq)
+  where due_at is not null and worker is null and group_key = '' and lane <> 'fifo';
 create unique index jobs_unique on jobs (work, unique_key)
   where unique_key is not null and (status = any (array['pending', 'running']));
 create index jobs_wake on jobs (wake_at) where wake_at is not null;
@@ -268,7 +271,8 @@ create index requests_of_key on requests (name,
   where (('unique:' || namespace) || coalesce('#' || (options::jsonb ->> 'digest'),
       '/' || (options::jsonb ->> 'unique'))) is not null;
 create constraint trigger restore_place_on_delete after delete on requests deferrable initially
-  deferred for each row when ((old.options::jsonb ->> 'group') is not null)
+  deferred for each row
+  when (old.kind = 'job' and current_setting('mesh.is_page_ordered', true) is distinct from 'false')
   execute function restore_place();
 
 create table rollups (

@@ -43,7 +43,8 @@ create table mesh_handlers (
   last_group text,
   queue text,
   is_queue_only int not null default 0,
-  override text
+  override text,
+  patch text
 );
 create index mesh_handlers_of_queue on mesh_handlers (queue, work) where queue is not null;
 create trigger mesh_wake_on_first_queue after insert on mesh_handlers when new.queue is not null
@@ -220,6 +221,8 @@ create index mesh_jobs_requeued on mesh_jobs (work, due_at)
 create index mesh_jobs_reserved on mesh_jobs (reserved_until) where reserved_until is not null;
 create index mesh_jobs_sorted on mesh_jobs (work, group_key, priority desc, due_at)
   where due_at is not null and worker is null and lane = 'sorted';
+create index mesh_jobs_ungrouped on mesh_jobs (work)
+  where due_at is not null and worker is null and group_key = '' and lane <> 'fifo';
 create unique index mesh_jobs_unique on mesh_jobs (work, unique_key)
   where unique_key is not null and status in ('pending', 'running');
 create index mesh_jobs_wake on mesh_jobs (wake_at) where wake_at is not null;

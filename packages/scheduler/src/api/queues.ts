@@ -1,13 +1,13 @@
-import { checkFlowLimits, type FlowLimits } from "@mesh/concurrency";
+import type { FlowLimits, LimitChanges } from "@mesh/concurrency";
+import { checkLimitChanges, patchOf } from "@mesh/concurrency/internal";
 import { describeProblems, nearestName } from "@mesh/input";
-import { limitsText } from "../handlers/declarations.ts";
 import { knownRecords } from "../inspect/queue-names.ts";
 import type { Defined } from "../model/enqueued-job.ts";
 import { rangeError, typeError } from "../model/errors.ts";
 import { type QueueView, readQueues } from "../monitor/queues.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { HandlerRecord } from "../stores/flow.ts";
-import { NO_LIMITS, queueDirectory } from "../stores/queue-directory.ts";
+import { queueDirectory } from "../stores/queue-directory.ts";
 import { check, checkNames, workName } from "../validation/input.ts";
 
 /** The scheduler's methods for queues. A handler without `queue` is a queue of its own. */
@@ -15,12 +15,12 @@ export interface QueueCalls {
   /** Lists the queues by name, with their handlers, limits, pause and Jobs. */
   queues(): Promise<readonly QueueView[]>;
   /**
-   * Replaces the limits of a queue in all processes, also across deploys, until `null` resets them
-   * to those of the code. An ordered queue stays ordered unless `ordered` is false. `{}` lifts the
-   * other limits, and a limit of 0 is refused: pause the queue instead. Running Jobs finish.
+   * Overrides the limits that it names in all processes, also across deploys, and adds to earlier
+   * calls. `null` for a limit removes it, and `null` for `limits` resets all to those of the code.
+   * A limit of 0 is refused: pause the queue instead. Running Jobs finish.
    * Rejects with `notFound` if neither this process nor any worker has declared the queue.
    */
-  setLimits(queue: string | Defined, limits: FlowLimits | null): Promise<void>;
+  setLimits(queue: string | Defined, limits: LimitChanges | null): Promise<void>;
 }
 
 export function queueCalls(ready: () => Promise<Runtime>): QueueCalls {
@@ -39,12 +39,14 @@ export function queueCalls(ready: () => Promise<Runtime>): QueueCalls {
       const records = await knownRecords(runtime);
       // A handler keeps its override while it is in another queue, in case of a rollback.
       const isReset = limits === null && records.some((one) => one.work === queue && one.override);
-      const declared = isReset ? {} : declaredLimits(queue, records);
-      const override = limits && { ...limits, ordered: limits.ordered ?? declared.ordered };
-      if (override !== null) checkLimits(queue, override);
-      const text = override === null ? undefined : (limitsText(override) ?? NO_LIMITS);
-      await store.flow.saveOverride(queue, text);
-      const change = text === undefined ? "reset to those of the code" : `overridden with ${text}`;
+      const ordered = !isReset && presentLimits(queue, records).ordered;
+      if (limits?.ordered === undefined) checkLimits(queue, { ...limits, ordered });
+      const patch = limits === null ? undefined : patchOf(limits);
+      if (patch !== undefined && Object.keys(patch).length === 0) return;
+      await store.flow.saveOverride(queue, patch);
+      const change = patch
+        ? `overridden with ${JSON.stringify(limits)}`
+        : "reset to those of the code";
       const message = `the limits of ${queue} were ${change}`;
       emit({ type: "work.changed", at: store.now(), work: queue, message });
     },
@@ -55,21 +57,20 @@ function checkLimits(queue: string, limits: unknown): void {
   if (limits === undefined) {
     throw typeError("invalidArgument", "setLimits takes limits, or null to reset them");
   }
-  const problems = checkFlowLimits(limits);
+  const problems = checkLimitChanges(limits);
   if (problems.length === 0) return;
   throw typeError("invalidArgument", describeProblems(`invalid limits for ${queue}`, problems));
 }
 
-/** The limits that the code gives the queue. Throws unless `name` is a queue. */
-function declaredLimits(name: string, records: readonly HandlerRecord[]): FlowLimits {
+/** The limits in force for the queue. Throws unless `name` is a queue. */
+function presentLimits(name: string, records: readonly HandlerRecord[]): FlowLimits {
   const { queues, find } = queueDirectory(records);
   const queue = find(name).name;
   if (queue !== name) {
     const fix = `set the limits of ${queue}`;
     throw typeError("invalidArgument", `${name} is a handler in the queue ${queue}: ${fix}`);
   }
-  const record = records.find(({ work }) => work === name);
-  if (record !== undefined) return JSON.parse(record.limits ?? "{}");
+  if (records.some(({ work }) => work === name)) return JSON.parse(find(name).limits ?? "{}");
   const similar = nearestName(
     name,
     queues.map((one) => one.name),

@@ -14,7 +14,7 @@ import type { WorkByName } from "../model/handler-context.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import type { Definitions } from "../runtime/context.ts";
 import type { HandlerRecord } from "../stores/flow.ts";
-import { isUndeclared, queueDirectory } from "../stores/queue-directory.ts";
+import { isUndeclared, keepOverride, queueDirectory } from "../stores/queue-directory.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { storablePolicy } from "../validation/durations.ts";
 import { checkRegistration } from "../validation/handlers.ts";
@@ -90,7 +90,7 @@ export function definitionsOf(
     for (const record of own.records) {
       const before = byName.get(record.work);
       if (before !== undefined && !isUndeclared(before)) continue;
-      byName.set(record.work, { ...record, override: before?.override });
+      byName.set(record.work, keepOverride(record, before));
     }
     return [...byName.values()];
   };

@@ -1,4 +1,4 @@
-import type { FlowLimits } from "@mesh/concurrency";
+import type { LimitChanges } from "@mesh/concurrency";
 import { type Check, mapOf, oneOf } from "@mesh/input";
 import { isTerminalJob } from "@mesh/jobs";
 import { type ChartRange, FILTERS_OF_ROUTE } from "@mesh/views";
@@ -211,21 +211,28 @@ const bulkFilterOf = (query: Query): BulkFilter => ({
 });
 
 /** Text that is no number stays text, so that `setLimits` refuses it under the field's name. */
-function limitsOf(query: Query): FlowLimits {
-  const numbers = (...names: readonly string[]): object =>
-    Object.fromEntries(
-      names.flatMap((name) => {
-        const text = query[name];
-        if (text === undefined) return [];
-        return [[name, /^\d+(\.\d+)?$/.test(text) ? Number(text) : text]];
-      }),
-    );
-  const given = (fields: object): object | undefined =>
-    Object.values(fields).some((value) => value !== undefined) ? fields : undefined;
-  const perGroup = flagOf(query, "ratePerGroup") || undefined;
+function limitsOf(query: Query): LimitChanges {
+  const number = (name: string): unknown => {
+    const text = query[name];
+    if (text === "null") return null;
+    return text !== undefined && /^\d+(\.\d+)?$/.test(text) ? Number(text) : text;
+  };
+  const flag = (name: string): boolean | undefined =>
+    query[name] === undefined ? undefined : flagOf(query, name);
+  const rate = {
+    starts: number("starts"),
+    perSeconds: number("perSeconds"),
+    perGroup: flag("ratePerGroup"),
+  };
+  const named = Object.values(rate).filter((value) => value !== undefined);
+  const rateLimit = named.every((value) => value === null) ? null : rate;
   return {
-    concurrency: given(numbers("global", "perProcess", "perGroup")),
-    rateLimit: given({ ...numbers("starts", "perSeconds"), perGroup }),
-    ordered: query.ordered === undefined ? undefined : flagOf(query, "ordered"),
-  } as FlowLimits;
+    concurrency: {
+      global: number("global"),
+      perProcess: number("perProcess"),
+      perGroup: number("perGroup"),
+    },
+    rateLimit: named.length > 0 ? rateLimit : undefined,
+    ordered: flag("ordered"),
+  } as LimitChanges;
 }

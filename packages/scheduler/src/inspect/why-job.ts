@@ -61,7 +61,7 @@ export async function explainJobWait(
     const usage = await readUsage(tx, name, await tx.handler(name), now);
     const [group] = await usage.groups([groupKey]);
     const pauses = await tx.pauses(name, [NO_GROUP, groupKey]);
-    return { ...usage, group, pauses, ahead: await tx.predecessors(record) };
+    return { ...usage, group, pauses, ahead: await tx.predecessors(record, usage.limits.ordered) };
   });
   const leases = await flow.leases();
   const workers = (await flow.workers()).filter(({ works }) => works.includes(work));
@@ -254,7 +254,7 @@ function describeWait(reason: WaitReason, circumstances: Circumstances): string 
       return `waits because ${scope} is paused${note ? ` (${note})` : ""}`;
     }
     case "ordered":
-      return `waits for an earlier Job of ${inGroup}`;
+      return `waits for an earlier Job of ${group === undefined ? queue : inGroup}`;
     case "groupLimit":
       return `waits because ${inGroup} is at its limit of ${concurrency?.perGroup} at a time`;
     case "globalLimit":

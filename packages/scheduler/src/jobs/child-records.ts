@@ -58,7 +58,7 @@ export async function childRecords(
     if (checking) await checking;
     if (possibleOwner(record.id)) await checkNoOwner(store, record, undefined);
   }
-  await checkOrder(store, parent, records);
+  await checkOrder(runtime, parent, records);
   return records;
 }
 

@@ -1,14 +1,13 @@
 import { rangeError } from "../model/errors.ts";
-import { NO_GROUP } from "../model/flow-keys.ts";
 import { factsOf, flowOf } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
 import { NO_CALL } from "../model/waits.ts";
+import type { Runtime } from "../runtime/context.ts";
 import { queueDirectory } from "../stores/queue-directory.ts";
-import type { InternalStore } from "../stores/store.ts";
 
 // Detects deadlocks between parents and children in ordered groups. A waiting Job stays first in
 // its group, so a child in the same group could never start. A *place* is one ordered group of one
-// queue.
+// queue, where the Jobs without a group count as one group.
 
 /** The most Jobs whose children the search for a deadlock reads. */
 const MAX_VISITS = 200;
@@ -17,11 +16,11 @@ const MAX_VISITS = 200;
  * Throws for a child in the same ordered group as its parent or an ancestor: it could never start.
  */
 export async function checkOrder(
-  store: InternalStore,
+  runtime: Runtime,
   parent: JobRecord,
   children: readonly JobRecord[],
 ): Promise<void> {
-  const { placeOf, held } = await readPlaces(store, parent, children);
+  const { placeOf, held } = await readPlaces(runtime, parent, children);
   for (const [index, child] of held.size > 0 ? children.entries() : []) {
     const ancestor = held.get(placeOf(child));
     if (ancestor) throw refusal(index, `its waiting parent or ancestor ${ancestor.id}`);
@@ -34,17 +33,17 @@ export async function checkOrder(
  * concurrent parents at least one sees the other's.
  */
 export async function checkNoCycle(
-  store: InternalStore,
+  runtime: Runtime,
   parent: JobRecord,
   children: readonly JobRecord[],
 ): Promise<void> {
-  const { placeOf, held, firstJobs } = await readPlaces(store, parent, children);
+  const { placeOf, held, firstJobs } = await readPlaces(runtime, parent, children);
   const seen = new Set<string | undefined>([undefined]);
   let visits = 0;
   /** Whether `job` waits, through its descendants, for an ordered group that `held` blocks. */
   const dependsOnHeld = async (job: JobRecord): Promise<boolean> => {
     if (++visits > MAX_VISITS) return false;
-    for (const child of await store.waits.unfinished(job, NO_CALL, MAX_VISITS)) {
+    for (const child of await runtime.store.waits.unfinished(job, NO_CALL, MAX_VISITS)) {
       if (held.has(placeOf(child)) || (await blockerOf(child))) return true;
       if (await dependsOnHeld(child)) return true;
     }
@@ -67,13 +66,16 @@ function refusal(index: number, blocker: string): Error {
   return rangeError("conflict", `jobs[${index}]: ${cause}: give it another group or queue`);
 }
 
-async function readPlaces(store: InternalStore, parent: JobRecord, children: readonly JobRecord[]) {
+async function readPlaces(runtime: Runtime, parent: JobRecord, children: readonly JobRecord[]) {
+  const { store, definitions } = runtime;
   const { flow, manage } = store;
-  const hasGroups = children.some((child) => child.flow?.groupKey);
+  const hasGroups = children.some(
+    (child) => child.flow?.groupKey || definitions?.limitsOf(child.work).ordered,
+  );
   const { find } = queueDirectory(hasGroups ? await flow.handlers() : []);
   const placeOf = (job: JobRecord): string | undefined => {
     const [{ name, limits = "{}" }, { groupKey }] = [find(job.work), flowOf(job)];
-    return groupKey !== NO_GROUP && JSON.parse(limits).ordered ? `${name}\n${groupKey}` : undefined;
+    return JSON.parse(limits).ordered ? `${name}\n${groupKey}` : undefined;
   };
   /** The parent and its ancestors, by the ordered group that each of them blocks. */
   const held = new Map<string | undefined, JobRecord>();

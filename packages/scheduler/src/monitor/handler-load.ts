@@ -84,10 +84,11 @@ function usagesOf(
     pausedUntil: paused.has(key) ? Infinity : undefined,
   });
   const handler = { ...unused(NO_GROUP), running: leases.length };
+  const limits = limitsOf(queue);
   const groups = new Map<string, typeof handler>();
   const groupOf = (key: string): typeof handler => {
     const usage = groups.get(key) ?? unused(key);
-    if (key !== NO_GROUP) groups.set(key, usage);
+    if (key !== NO_GROUP || limits.ordered) groups.set(key, usage);
     return usage;
   };
   for (const { groupKey, count } of census.rows) groupOf(groupKey).queued += count;
@@ -95,7 +96,7 @@ function usagesOf(
   for (const one of starts) {
     (one.groupKey === NO_GROUP ? handler : groupOf(one.groupKey)).starts.push(one);
   }
-  return { limits: limitsOf(queue), handler, groups };
+  return { limits, handler, groups };
 }
 
 /** The idle ordered groups whose first Job may not be due. */
@@ -131,6 +132,7 @@ function busiestGroups(facts: HandlerFacts, { groups }: Usages): readonly GroupL
     waiting: sumOf(suspended.get(key) ?? [], ({ count }) => count),
     running: started.get(key)?.length ?? 0,
   }))
+    .filter(({ key }) => key !== NO_GROUP)
     .sort((a, b) => loadOf(b) - loadOf(a) || b.waiting - a.waiting)
     .slice(0, BUSIEST_GROUPS)
     .map(({ key, ...counts }) => ({ group: groupOfKey(key), ...counts }));

@@ -5,7 +5,7 @@ import { isoText } from "../inspect/job-page.ts";
 import { GRACE_MS } from "../inspect/overdue.ts";
 import { findWoken } from "../inspect/woken.ts";
 import { earliest, groupBy, sumOf } from "../model/collections.ts";
-import { groupKeyOf, NO_GROUP } from "../model/flow-keys.ts";
+import { groupKeyOf } from "../model/flow-keys.ts";
 import { leaseExpiredAt } from "../model/phase.ts";
 import type { WaitingWork } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -130,7 +130,7 @@ async function oldestStartable(
   const stalled = queue.limits.ordered ? rows.filter(({ state }) => state !== "due") : [];
   const held = new Set([
     ...pauses.flatMap(({ group }) => (group ? groupKeyOf(group.namespace, group.name) : [])),
-    ...stalled.map(({ groupKey }) => groupKey).filter((key) => key !== NO_GROUP),
+    ...stalled.map(({ groupKey }) => groupKey),
   ]);
   return earliest(
     rows.map(({ groupKey, dueSince }) => (held.has(groupKey) ? undefined : dueSince)),

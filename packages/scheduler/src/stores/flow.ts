@@ -1,3 +1,4 @@
+import type { LimitPatch } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord, JobWrite, KeptJobs } from "../model/records.ts";
 import type { NewEdge } from "./job-data.ts";
@@ -18,7 +19,9 @@ export interface HandlerRecord {
   readonly queue?: string | undefined;
   /** The record is only for a queue: no worker has declared a handler with this name. */
   readonly isQueueOnly?: boolean | undefined;
-  /** Limits set at run time, which replace the declared ones. Only `saveOverride` sets them. */
+  /** The `LimitPatch` of the calls of `setLimits` since the last reset. */
+  readonly patch?: string | undefined;
+  /** The declared limits with `patch` applied. Claims read these in place of `limits`. */
   readonly override?: string | undefined;
 }
 
@@ -92,9 +95,13 @@ export interface FlowTransaction {
   addStarts(work: string, starts: readonly RateStarts[]): Promise<void>;
   /**
    * The ids of the Jobs that `job` may have to wait for: the first waiting Job of its group
-   * (`inGroup`), and an earlier or running Job with the same debounce key (`sameKey`).
+   * (`inGroup`), and an earlier or running Job with the same debounce key (`sameKey`). Without
+   * `isOrdered`, a store may omit `inGroup`.
    */
-  predecessors(job: JobKey): Promise<{
+  predecessors(
+    job: JobKey,
+    isOrdered?: boolean,
+  ): Promise<{
     readonly inGroup?: string | undefined;
     readonly sameKey?: string | undefined;
     /** An open transaction has locked the Job, so claims skip it. */
@@ -179,8 +186,8 @@ export interface FlowStore {
    * notifies "changes", so that a worker notices if its record was overwritten.
    */
   saveHandlers(handlers: readonly HandlerRecord[]): Promise<void>;
-  /** Like `saveHandlers`, but sets or clears the override of a queue's limits. */
-  saveOverride(queue: string, limits: string | undefined): Promise<void>;
+  /** Like `saveHandlers`, but adds to the override of a queue's limits, or clears it. */
+  saveOverride(queue: string, patch: LimitPatch | undefined): Promise<void>;
   /**
    * Stores a pause, unless the scope's current one lasts longer. With `undefined`, it ends the
    * scope's pause for every handler of the queue.

@@ -68,8 +68,14 @@ export interface QueueTransaction extends PickTransaction, Pick<FlowTransaction,
    * the round-robin; any other is skipped until it can start a Job again.
    */
   endTurns(ends: readonly TurnEnd[], isOrdered: boolean): Promise<void>;
-  /** When a blocked group or a Job of these handlers is next due, and whether any group waits. */
-  outlook(works: readonly string[]): Promise<{ nextAt: Instant; hasGroups: boolean }>;
+  /**
+   * When a blocked group or a Job of these handlers is next due, and whether any group waits. With
+   * `isInLine`, only the oldest of the Jobs without a group counts.
+   */
+  outlook(
+    works: readonly string[],
+    isInLine: boolean,
+  ): Promise<{ nextAt: Instant; hasGroups: boolean }>;
 }
 
 export interface Hold {
@@ -172,8 +178,9 @@ async function claimQueue(claim: Claim, queue: QueueClaim, quota: number): Promi
     return { hasMore: true, isFull, isRateLimited: rate.count === 0, nextAt: rate.until };
   }
 
-  const { nextAt, hasGroups } = await queue.tx.outlook(found.works);
-  const mayHaveBlockedJobs = hasGroups || found.state.hasDebouncedJobs;
+  const isInLine = found.isOrdered && found.state.hasUngroupedJobs;
+  const { nextAt, hasGroups } = await queue.tx.outlook(found.works, isInLine);
+  const mayHaveBlockedJobs = hasGroups || isInLine || found.state.hasDebouncedJobs;
   return { hasLeftRoom: queue.leftFor.size > 0, mayHaveBlockedJobs, nextAt };
 }
 

@@ -24,6 +24,7 @@ export interface PickTransaction {
   /**
    * A group's first Jobs that can start, in start order: they are due, not reserved, and not
    * waiting for a Job with the same debounce key. An ordered group yields at most its oldest Job.
+   * So do the Jobs without a group, and none while one of them holds a lease.
    */
   firstJobs(groupKey: string, search: Search): Promise<readonly Candidate[]>;
 }

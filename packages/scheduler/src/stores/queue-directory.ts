@@ -1,5 +1,10 @@
 import type { FlowLimits } from "@mesh/concurrency";
-import type { RateChange } from "@mesh/concurrency/internal";
+import {
+  applyPatch,
+  type LimitPatch,
+  type RateChange,
+  replacingPatch,
+} from "@mesh/concurrency/internal";
 import { groupBy } from "../model/collections.ts";
 import type { HandlerRecord } from "./flow.ts";
 
@@ -8,7 +13,7 @@ import type { HandlerRecord } from "./flow.ts";
 // of its own.
 
 /** The override that lifts all limits. */
-export const NO_LIMITS = "{}";
+const NO_LIMITS = "{}";
 
 export interface QueueEntry {
   readonly name: string;
@@ -74,23 +79,29 @@ export function ofQueue<T extends { readonly work: string }>(
 export const keepingOverrides =
   (records: readonly HandlerRecord[]) =>
   (stored: ReadonlyMap<string, HandlerRecord>): readonly HandlerRecord[] =>
-    records.map((record) => ({
-      ...record,
-      override: overrideFor(record, stored.get(record.work)),
-    }));
+    records.map((record) => keepOverride(record, stored.get(record.work)));
 
 /**
- * The override to keep with a newly declared record. A change of `ordered` in the declaration is
- * copied into the override, because handlers depend on ordering for correctness.
+ * A newly declared record under the override of the one `before` it. A change of `ordered` in the
+ * declaration prevails over the override, because handlers depend on ordering for correctness.
  */
-function overrideFor(record: HandlerRecord, before: HandlerRecord | undefined): string | undefined {
-  if (before?.override === undefined || isUndeclared(before)) return before?.override;
-  const { ordered } = limitsOf(record.limits);
-  if (ordered === limitsOf(before.limits).ordered) return before.override;
-  const { concurrency, rateLimit } = limitsOf(before.override);
-  const { perGroup: _, ...others } = concurrency ?? {};
-  const compatible = Object.keys(others).length === 0 ? undefined : others;
-  return JSON.stringify({ concurrency: ordered ? compatible : concurrency, rateLimit, ordered });
+export function keepOverride(record: HandlerRecord, before = record): HandlerRecord {
+  const { ordered: _, ...others } = storedPatch(before);
+  const hasNewOrder =
+    !isUndeclared(before) && limitsOf(record.limits).ordered !== limitsOf(before.limits).ordered;
+  return patched(record, hasNewOrder ? others : storedPatch(before));
+}
+
+/** An override without a patch was stored by a release up to 0.5.0, and replaces all limits. */
+function storedPatch({ patch, override }: HandlerRecord): LimitPatch {
+  if (override === undefined) return {};
+  return patch === undefined ? replacingPatch(limitsOf(override)) : JSON.parse(patch);
+}
+
+function patched(record: HandlerRecord, patch: LimitPatch): HandlerRecord {
+  if (Object.keys(patch).length === 0) return { ...record, patch: undefined, override: undefined };
+  const override = JSON.stringify(applyPatch(limitsOf(record.limits), patch));
+  return { ...record, patch: JSON.stringify(patch), override };
 }
 
 /** Whether the record holds only an override, for a name that no worker has declared. */
@@ -99,10 +110,11 @@ export const isUndeclared = ({ isQueueOnly, queue }: HandlerRecord): boolean =>
 
 /** The record to store for `saveOverride`. */
 export const withOverride =
-  (queue: string, override: string | undefined) =>
-  (stored: ReadonlyMap<string, HandlerRecord>): readonly HandlerRecord[] => [
-    { ...(stored.get(queue) ?? { work: queue, isQueueOnly: true }), override },
-  ];
+  (queue: string, patch: LimitPatch | undefined) =>
+  (stored: ReadonlyMap<string, HandlerRecord>): readonly HandlerRecord[] => {
+    const record = stored.get(queue) ?? { work: queue, isQueueOnly: true };
+    return [patched(record, patch ? { ...storedPatch(record), ...patch } : {})];
+  };
 
 /** A function that computes the handler records to store from the currently stored ones. */
 export type RecordChange = ReturnType<typeof keepingOverrides>;

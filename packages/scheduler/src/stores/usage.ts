@@ -11,7 +11,10 @@ const CLOCK_SKEW_MS = 1_000;
 export interface Usage {
   readonly limits: FlowLimits;
   readonly handler: FlowUsage;
-  /** Reads each group's running Jobs, counted starts and pause. `NO_GROUP` gets undefined. */
+  /**
+   * Reads each group's running Jobs, counted starts and pause. `NO_GROUP` gets undefined, or in an
+   * ordered queue only its running Jobs.
+   */
   groups(keys: readonly string[]): Promise<readonly (FlowUsage | undefined)[]>;
 }
 
@@ -61,7 +64,10 @@ export async function readUsage(
     handler: { ...whole, running: sumOf([...(all ?? [])], ([, count]) => count) },
     async groups(keys) {
       const usages = await read(keys, rateLimit?.perGroup === true);
-      return usages.map((usage, i) => (keys[i] === NO_GROUP ? undefined : usage));
+      const isInLine = limits.ordered && keys.includes(NO_GROUP);
+      const leases = isInLine ? (all ?? (await tx.countLeases(work))) : undefined;
+      const ungrouped = leases && { running: leases.get(NO_GROUP) ?? 0 };
+      return usages.map((usage, i) => (keys[i] === NO_GROUP ? ungrouped : usage));
     },
   };
 }

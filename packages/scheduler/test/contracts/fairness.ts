@@ -299,7 +299,8 @@ function blockedGroups(storeAt: StoreAt): void {
     it.each([
       ["the same group", "g"],
       ["another group", "other"],
-      ["no group", undefined],
+      // In an ordered queue, only one Job without a group runs at a time.
+      ...(limits.ordered ? [] : [["no group", undefined]]),
     ])("cost no writes until a debounce key in %s is free", async (_, prefix) => {
       const world = await worldOf(storeAt, limits);
       const own = await world.worker("a", 2 * CROWD);

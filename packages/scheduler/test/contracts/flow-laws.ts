@@ -100,7 +100,7 @@ async function model(store: InternalStore, work: string, limits: FlowLimits) {
     expect(active.length).toBeLessThan(concurrency?.global ?? Infinity);
     if (group)
       expect(active.filter(inGroup).length).toBeLessThan(concurrency?.perGroup ?? Infinity);
-    if (group && ordered) expect([...jobs.keys()].find(inGroup)).toBe(id);
+    if (ordered) expect([...jobs.keys()].find(inGroup)).toBe(id);
     for (const other of passedOver.filter(inGroup)) {
       expect(jobs.get(other)?.priority).toBeLessThanOrEqual(priority);
     }

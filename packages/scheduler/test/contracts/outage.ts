@@ -278,10 +278,10 @@ function sharedQueues(make: MakeStore): void {
       (await get("queue/overview")).handlers.map((one: { queue: object }) => one.queue);
     expect(await queues()).toEqual([queue, own, queue]);
     await post("queues/media/limits", { global: "2" });
-    await post("queues/mail/limits", {});
+    await post("queues/mail/limits", { global: "null" });
     const changed = {
       ...queue,
-      limits: { concurrency: { global: 2 } },
+      limits: { ...declared, concurrency: { global: 2 } },
       overriddenLimits: declared,
     };
     expect(await queues()).toEqual([changed, { ...own, overriddenLimits: {} }, changed]);

@@ -14,11 +14,11 @@ import { intercept } from "../support/intercept.ts";
 
 const START = Date.parse("2027-01-04T00:00Z");
 
-type MakeStore = (now: () => number) => InternalStore;
+export type MakeStore = (now: () => number) => InternalStore;
 type Options = Omit<SchedulerOptions, "store" | "work"> & { readonly work?: object };
 
 /** Processes on one store, whose clock only the test moves. */
-function worldOf(make: MakeStore) {
+export function worldOf(make: MakeStore) {
   const clock = { now: START };
   const store = make(() => clock.now);
   onTestFinished(() => store.close());
@@ -116,16 +116,16 @@ function order(make: MakeStore): void {
   it("leaves a Job to a worker that has its handler", async () => {
     const { media, enqueue, started, producer } = worldOf(make);
     const [onlyA, onlyB] = [media({ ordered: true }, ["a"]), media({ ordered: true }, ["b"])];
-    await enqueue("b1 a2");
+    await enqueue("a1 b2");
     await enqueue("b3 a4 b5", { group: "x" });
     await onlyB.pauseWork("b");
     await onlyB.runDue();
     await producer.resumeWork("a");
     await producer.resumeWork("b");
     await onlyA.runDue();
-    expect(started.splice(0)).toEqual(["a2"]);
+    expect(started.splice(0)).toEqual(["a1"]);
     await onlyB.runDue();
-    expect(started.splice(0).sort()).toEqual(["b1", "b3"]);
+    expect(started.splice(0).sort()).toEqual(["b2", "b3"]);
     await onlyA.runDue();
     await onlyB.runDue();
     expect(started).toEqual(["a4", "b5"]);
@@ -318,7 +318,7 @@ function operating(make: MakeStore): void {
     ]);
     await producer.setLimits(name, null);
     await expectStarted("a1 a2 a3 a4");
-    await producer.setLimits(name, {});
+    await producer.setLimits(name, { concurrency: { global: null } });
     await expectStarted("a1 a2 a3 a4 a5");
     expect(await producer.queues()).toMatchObject([{ limits: {}, override: true }]);
   });
@@ -332,7 +332,9 @@ function operating(make: MakeStore): void {
     expect(started).toEqual(["b1", "a2"]);
     expect((await scheduler.queues())[0]?.limits.ordered).toBe(true);
     await scheduler.setLimits("media", { ordered: false });
-    expect((await scheduler.queues())[0]?.limits).toEqual({});
+    expect((await scheduler.queues())[0]?.limits).toEqual({
+      rateLimit: { starts: 2, perSeconds: 60 },
+    });
   });
 
   it("lets a deploy order a queue that has an override, and undo that", async () => {
@@ -344,7 +346,7 @@ function operating(make: MakeStore): void {
     };
     await limitsAfter({});
     await producer.setLimits("media", { concurrency: { global: 8, perGroup: 2 } });
-    const concurrency = { global: 8 };
+    const concurrency = { global: 8, perGroup: 2 };
     expect(await limitsAfter({ ordered: true })).toEqual({ concurrency, ordered: true });
     expect(await limitsAfter({})).toEqual({ concurrency });
   });
@@ -377,6 +379,10 @@ function operating(make: MakeStore): void {
     ["a", {}, "a is a handler in the queue media: set the limits of media"],
     ["media", { concurrency: { global: 0 } }, /global.*from 1.*pause/s],
     ["media", { concurrency: 2 }, /concurrency/],
+    ["media", { concurrency: { globl: null } }, /globl.*global/s],
+    ["media", { ratelimit: null }, /ratelimit.*rateLimit/s],
+    ["media", { rateLimit: {} }, /starts is missing/],
+    ["media", [], /a map/],
     ["media", { concurrency: { perGroup: 2 } }, /perGroup.*contradicts ordered/],
     ["media", undefined, "setLimits takes limits, or null to reset them"],
   ])("refuses setLimits(%s, %j), and stores nothing", async (name, given, message) => {
@@ -401,13 +407,27 @@ function operating(make: MakeStore): void {
     const limits = async () => ((await (await send("GET", "queues")).json()) as [object])[0];
     const path = "queues/media/limits?global=3&starts=5&perSeconds=0.5&ratePerGroup=true";
     expect((await send("POST", path, { reader: "yes" })).status).toBe(403);
-    for (const bad of ["global=0", "global=", "global=many", "starts=1", "ordered=maybe"]) {
+    for (const bad of [
+      "global=0",
+      "global=",
+      "global=many",
+      "starts=1",
+      "starts=null&perSeconds=1",
+      "ordered=maybe",
+    ]) {
       expect((await send("POST", `queues/media/limits?${bad}`)).status).toBe(400);
     }
     expect(await limits()).toMatchObject({ limits: {}, override: false });
     expect((await send("POST", path)).status).toBe(200);
     const rateLimit = { starts: 5, perSeconds: 0.5, perGroup: true };
     expect(await limits()).toMatchObject({ limits: { concurrency: { global: 3 }, rateLimit } });
+    await send("POST", "queues/media/limits?global=null&perProcess=2&starts=4&perSeconds=0.5");
+    expect(await limits()).toHaveProperty("limits", {
+      concurrency: { perProcess: 2 },
+      rateLimit: { ...rateLimit, starts: 4 },
+    });
+    await send("POST", "queues/media/limits?starts=null&perSeconds=null");
+    expect(await limits()).toHaveProperty("limits", { concurrency: { perProcess: 2 } });
     expect((await send("POST", "queues/media/reset-limits")).status).toBe(200);
     expect(await limits()).toMatchObject({ override: false });
   });

@@ -321,6 +321,28 @@ function refusals(storeAt: StoreAt): void {
     expect([await statusOf("p"), await statusOf("a"), calls]).toEqual(["failed", undefined, ["p"]]);
   });
 
+  it("refuses a child without a group behind its parent without one", async () => {
+    const { run, calls } = await worldOf(
+      storeAt,
+      ({ children }) => children("parts", [{ work: "parent" }]),
+      { limits: { ordered: true } },
+    );
+    expect((await run())?.message).toMatch(/jobs\[0\]: .* p in an ordered group: give it/);
+    expect(calls).toEqual(["p"]);
+  });
+
+  it("fails one of two parents that wait for each other, of which one has no group", async () => {
+    const { run, scheduler } = await worldOf(
+      storeAt,
+      ({ children, input }) => children("other", input ? [{ work: "parent", ...input }] : []),
+      { job: { input: { group: "b" } }, limits: { ordered: true } },
+    );
+    await scheduler.enqueue({ work: "parent", id: "q", group: "b", input: {} });
+    const parents = [await run(), await scheduler.job("q")];
+    expect(parents.map((job) => job?.status).sort()).toEqual(["failed", "succeeded"]);
+    expect(parents.map((job) => job?.message).join()).toMatch(/behind [pq], which waits/);
+  });
+
   it("fails one of two parents whose children are behind each other", async () => {
     const { run, scheduler, statusOf } = await worldOf(
       storeAt,

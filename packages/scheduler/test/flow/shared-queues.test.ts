@@ -1,8 +1,12 @@
+import { limitChangesContract } from "../contracts/limit-changes.ts";
 import { sharedQueuesContract } from "../contracts/shared-queues.ts";
+import { ungroupedOrderContract } from "../contracts/ungrouped-order.ts";
 import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();
 
-sharedQueuesContract("memory", memoryStore);
-sharedQueuesContract("SQLite", (now) => sqliteStore(":memory:", { now }));
+for (const contract of [sharedQueuesContract, limitChangesContract, ungroupedOrderContract]) {
+  contract("memory", memoryStore);
+  contract("SQLite", (now) => sqliteStore(":memory:", { now }));
+}

@@ -66,8 +66,9 @@ export function allowedIn(queue: ModelQueue, worker: ModelWorker, now: number): 
         starts: startsByGroup.get(name) ?? [],
         pausedUntil: pauses.get(name),
       };
-      const { count } = decideStarts({ limits, handler, group: name ? usage : undefined, now });
-      return (name && limits.ordered ? members.slice(0, 1) : members)
+      const ungrouped = limits.ordered ? { running: usage.running } : undefined;
+      const { count } = decideStarts({ limits, handler, group: name ? usage : ungrouped, now });
+      return (limits.ordered ? members.slice(0, 1) : members)
         .filter(isCandidate)
         .sort((a, b) => compareQueued(positionOf(a), positionOf(b)))
         .slice(0, count)

@@ -65,7 +65,7 @@ export async function create(list: List): Promise<string | undefined> {
     journal.save(stored, json, { items }, write),
   );
   if (obstacle !== undefined) return obstacle;
-  await checked(list, () => checkNoCycle(runtime.store, attempt.record, records));
+  await checked(list, () => checkNoCycle(runtime, attempt.record, records));
   const mistake = await checked(list, () => describeEscape(runtime, attempt.record, records));
   if (mistake) warn(handle, "childrenWithoutGroup", `${list.label}: ${mistake}`);
   return undefined;

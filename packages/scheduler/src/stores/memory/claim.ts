@@ -9,6 +9,7 @@ import {
   bySerial,
   byStart,
   dueRows,
+  groupOf,
   type JobTable,
   nextDelayedAt,
   type Row,
@@ -34,6 +35,9 @@ export const headOf = (indexes: readonly WorkIndex[], groupKey: string): Row | u
 export const hasDueRow = (indexes: readonly WorkIndex[], groupKey: string, now: Instant): boolean =>
   indexes.some((index) => !dueRows(index, groupKey, now).next().done);
 
+const hasUngroupedLease = (indexes: readonly WorkIndex[]): boolean =>
+  indexes.some(({ leased }) => [...leased].some(({ job }) => groupOf(job) === NO_GROUP));
+
 /**
  * The operations with which one exchange picks and leases a queue's Jobs. This store has no
  * triggers that wake a blocked group, so each exchange may try every group.
@@ -51,7 +55,8 @@ export function pickOperations(
   const blocked = new Map<string, Instant>();
   const isFree = ({ job }: Row): boolean => !held.has(job) && !sameKeyAhead(jobs, job);
   const startable = (groupKey: string, { works, isOrdered }: Search, limit: number): Row[] => {
-    if (isOrdered && groupKey !== NO_GROUP) {
+    if (isOrdered) {
+      if (groupKey === NO_GROUP && hasUngroupedLease(indexes)) return [];
       const head = headOf(indexes, groupKey);
       return head && works.includes(head.job.work) && head.dueAt <= now && isFree(head)
         ? [head]

@@ -125,7 +125,7 @@ export function memoryFlow(
       handlers: async () => [...handlers.values()],
       handlersSync: () => [...handlers.values()],
       saveHandlers: (records) => saveRecords(keepingOverrides(records)),
-      saveOverride: (queue, limits) => saveRecords(withOverride(queue, limits)),
+      saveOverride: (queue, patch) => saveRecords(withOverride(queue, patch)),
       async setPause(scope, pause) {
         const key = pauseKey(scope);
         if (pause === undefined) {
@@ -152,9 +152,7 @@ export function memoryFlow(
           .filter(({ expiresAt }) => expiresAt > now()),
       stalledGroups: async (groups) =>
         groups.filter(
-          ({ work, groupKey }) =>
-            groupKey !== NO_GROUP &&
-            (headOf(indexesIn(tables, work), groupKey)?.dueAt ?? 0) > now(),
+          ({ work, groupKey }) => (headOf(indexesIn(tables, work), groupKey)?.dueAt ?? 0) > now(),
         ),
       leases,
       workers: liveWorkers,

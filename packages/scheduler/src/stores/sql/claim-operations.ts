@@ -54,8 +54,8 @@ export function claimOperations(
       select<RateStarts>(send, sql.starts, [groupRows(keys), work, after, through]),
     addStarts: async (work, items) =>
       void (await send(sql.addStarts, [{ columns: GROUP, items }, work])),
-    async predecessors({ namespace, id }) {
-      const [row] = await send(sql.predecessors, [namespace, id]);
+    async predecessors({ namespace, id }, isOrdered) {
+      const [row] = await send(sql.predecessors, [namespace, id, isOrdered ? 1 : 0]);
       return {
         inGroup: (row?.in_group ?? undefined) as string | undefined,
         sameKey: (row?.same_key ?? undefined) as string | undefined,

@@ -99,12 +99,14 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
   const { has, least, first } = queues;
   const [jobs, handlers] = [table("jobs"), table("handlers")];
   const firstOfGroup = firstOfGroupIn(dialect, queues);
+  const firstUngrouped = firstUngroupedIn(dialect, queues);
   /**
    * SQL for a column of the waiting Job that was enqueued first in a group. That Job may still be
    * an unconverted call of `mesh.enqueue` (a request).
    */
   const headOfGroup = (column: "id" | "due_at", queue: string, groupKey: string): string => {
-    const stored = (name: string): string => `(${firstOfGroup(name, queue, groupKey)})`;
+    const stored = (name: string): string => `(case when ${groupKey} = ''
+      then (${firstUngrouped(name, queue)}) else (${firstOfGroup(name, queue, groupKey)}) end)`;
     const request = dialect.requests?.earlierRequest(queues.array(queue), groupKey, stored(seq));
     return request ? `coalesce((${request}).${column}, ${stored(column)})` : stored(column);
   };
@@ -188,8 +190,11 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
       select $2, i."groupKey", i."expiresAt", i."count" from ${rows(GROUP)} i where true
       on conflict (work, group_key, expires_at) do update set count = s.count + excluded.count`,
 
+    /** Finds what may hold back the Job $2 of the namespace $1. $3 is 1 if its queue is ordered. */
     predecessors: `select (${sameKeyAheadOf(dialect)}) as same_key,
-        nullif(${headOfGroup("id", "own.queue_name", "own.own_group")}, c.id) as in_group,
+        case when own.own_group <> '' or $3 = 1
+          then nullif(${headOfGroup("id", "own.queue_name", "own.own_group")}, c.id)
+        end as in_group,
         ${dialect.isRowLocked ?? "null"} as is_locked
       from ${jobs} c
       join (select coalesce(h.queue, j.work) as queue_name, j.group_key as own_group
@@ -209,6 +214,21 @@ const firstOfGroupIn =
       order: seq,
       limit: "1",
     })}`;
+
+/**
+ * Like `firstOfGroupIn`, for the Jobs without a group. It reads the whole lane `fifo`, which the
+ * claims of an ordered queue keep short.
+ */
+const firstUngroupedIn =
+  ({ seq }: SqlDialect, { first }: QueueSql) =>
+  (column: string, queue: string): string => {
+    const firstIn = (index: string, lanes: string): string => `select * from (
+      select ${column} as value, ${seq} as place
+      ${first({ queue, index, where: `${lanes} and ${WAITING}`, order: seq, limit: "1" })}) part`;
+    return `select value from (${firstIn("jobs_queue", "lane = 'fifo'")}
+      union all ${firstIn("jobs_ungrouped", "group_key = '' and lane <> 'fifo'")}) heads
+      order by place limit 1`;
+  };
 
 /** Builds the query for a handler's first group with due Jobs whose key meets a condition. */
 export const nextGroupIn =

@@ -28,6 +28,7 @@ export const HANDLER: Columns = [
   ["queue", "queue", "text"],
   ["isQueueOnly", "is_queue_only", "boolean"],
   ["override", "override", "text"],
+  ["patch", "patch", "text"],
 ];
 
 /** The statements for flow control and enqueueing, named after the methods that run them. */
@@ -143,16 +144,17 @@ export function flowStatements(dialect: SqlDialect) {
     handlers: `select ${fields(HANDLER)} from ${table("handlers")}`,
 
     saveHandlers: `insert into ${table("handlers")} (
-        work, limits, defaults, queue, is_queue_only, override)
+        work, limits, defaults, queue, is_queue_only, override, patch)
       select i."work", i."limits", i."defaults", i."queue", coalesce(i."isQueueOnly", false),
-        i."override"
+        i."override", i."patch"
       from ${rows(HANDLER)} i where true
       on conflict (work) do update
       set limits = excluded.limits,
         defaults = excluded.defaults,
         queue = excluded.queue,
         is_queue_only = excluded.is_queue_only,
-        override = excluded.override`,
+        override = excluded.override,
+        patch = excluded.patch`,
 
     pause: `insert into ${table("work_pauses")} as p (work, group_key, until_at, reason)
       values ($1, $2, $3, $4)

@@ -74,7 +74,7 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
     handlersSync: (transaction) =>
       driver.sendWithin?.(transaction, sql.handlers, []).map(handlerOf),
     saveHandlers: (records) => saveRecords(keepingOverrides(records)),
-    saveOverride: (queue, limits) => saveRecords(withOverride(queue, limits)),
+    saveOverride: (queue, patch) => saveRecords(withOverride(queue, patch)),
     async setPause({ work, groupKey }, pause) {
       if (pause === undefined) await run(sql.resume, [work, groupKey]);
       else await run(sql.pause, [work, groupKey, pause.until, pause.reason ?? null]);

@@ -86,7 +86,7 @@ interface Page {
  * use the index.
  */
 const indexPredicate = ({ listing }: Source, { groupKey, status }: JobScan): string =>
-  groupKey === undefined ? listing.statusPredicate(status) : "group_key <> ''";
+  groupKey ? "group_key <> ''" : listing.statusPredicate(status);
 
 const tightest = (pick: typeof Math.min, a?: number, b?: number): number | undefined =>
   a === undefined || b === undefined ? (a ?? b) : pick(a, b);

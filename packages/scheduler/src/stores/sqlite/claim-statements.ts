@@ -35,6 +35,21 @@ const orderedHead: Offered = (works, groupKey) => `from mesh_jobs c
     where c.work in ${MEMBERS} and group_key = ${groupKey} and group_key <> '' and ${WAITING}
     order by rowid limit 1)`;
 
+/**
+ * Like `orderedHead`, for the Jobs without a group; it has no row while one of them holds a lease.
+ * It reads the whole lane `fifo`, which `leaveFifo` keeps short.
+ */
+const UNGROUPED_HEAD = `from mesh_jobs c
+  where +c.work in ${WORKS} and rowid = (select min(seq) from (
+      select min(rowid) as seq from mesh_jobs indexed by mesh_jobs_queue
+        where work in ${MEMBERS} and lane = 'fifo' and ${WAITING}
+      union all
+      select (select min(rowid) from mesh_jobs indexed by mesh_jobs_ungrouped
+          where work = member.value and group_key = '' and lane <> 'fifo' and ${WAITING})
+        from json_each(i."members") member))
+    and not exists (select 1 from mesh_jobs indexed by mesh_jobs_leases
+      where work in ${MEMBERS} and lease_expires_at is not null and group_key = '')`;
+
 const inLane = (lane: string): string => `from mesh_jobs c indexed by mesh_jobs_queue
   where c.work in ${WORKS} and lane = '${lane}' and ${WAITING}`;
 
@@ -93,6 +108,7 @@ export function pickStatements() {
   return {
     byPriority: ofGroups(sorted),
     inOrder: ofGroups(orderedHead),
+    ungroupedHead: `select ${candidate} ${UNGROUPED_HEAD} and ${IS_STARTABLE}`,
     firstPlainJobs: `select ${candidate} ${inLane("fifo")}
         and due_at <= i."now" and ${IS_UNRESERVED}
       order by due_at, rowid limit i."limit"`,
@@ -114,6 +130,17 @@ const nextWork = (work: string): string => `(
   select rowid from mesh_jobs indexed by mesh_jobs_sorted
   where work > ${work} and lane = 'sorted' and ${WAITING}
   order by work, group_key limit 1)`;
+
+/**
+ * Builds the query for when a Job or a blocked group of the queue is next claimable, and whether
+ * any group waits. `ungrouped` selects such times for the Jobs without a group.
+ */
+const outlook = (ungrouped: string): string => `select min(at) as at,
+    exists (select 1 from mesh_turns where work = i."queue") as has_turns
+  from (select (select due_at ${inLane("delayed")} order by due_at limit 1) as at
+    union all select min(ready_at) from mesh_turns
+      where work = i."queue" and ready_at between 1 and ${FOREVER - 1}
+    union all ${ungrouped})`;
 
 export const CLAIM = {
   /**
@@ -147,24 +174,21 @@ export const CLAIM = {
 
   removeTurn: `delete from mesh_turns where work = i."queue" and group_key = i."groupKey"`,
 
+  /** Moves the Jobs of an ordered queue to the lanes that have an index in enqueue order. */
+  leaveFifo: `update mesh_jobs
+    set lane = case when due_at <= i."now" then 'sorted' else 'delayed' end
+    where rowid in (select rowid ${inLane("fifo")} limit i."limit")`,
+
   lease: hold(LEASE),
 
   reserve: hold("reserved_until = $4, was_abandoned = was_abandoned or reserved_until is not null"),
 
-  /**
-   * When a Job or a blocked group of the queue is next claimable, and whether any group waits. A
-   * reserved first Job is free only when its reservation ends, so the first unreserved Job is read
-   * as well.
-   */
-  outlook: `select min(at) as at,
-      exists (select 1 from mesh_turns where work = i."queue") as has_turns
-    from (select (select ${FREE_AT} ${inLane("fifo")} order by due_at, rowid limit 1) as at
-      union all select (select due_at ${inLane("fifo")} and ${IS_UNRESERVED}
-        order by due_at limit 1)
-      union all select (select due_at ${inLane("delayed")} order by due_at limit 1)
-      union all select min(${FREE_AT}) ${sorted(WORKS, "''")} and ${IS_FIRST_OF_KEY}
-      union all select min(ready_at) from mesh_turns
-        where work = i."queue" and ready_at between 1 and ${FOREVER - 1})`,
+  /** A reserved first Job is free only when its reservation ends, so the next is read as well. */
+  outlook: outlook(`select (select ${FREE_AT} ${inLane("fifo")} order by due_at, rowid limit 1)
+    union all select (select due_at ${inLane("fifo")} and ${IS_UNRESERVED} order by due_at limit 1)
+    union all select min(${FREE_AT}) ${sorted(WORKS, "''")} and ${IS_FIRST_OF_KEY}`),
+
+  outlookInLine: outlook(`select ${FREE_AT} ${UNGROUPED_HEAD} and ${IS_FIRST_OF_KEY}`),
 
   /** The next $3 groups with due Jobs after the handler $1 and group $2. $4 is now. */
   nextGroups: `with recursive found(address, n) as (

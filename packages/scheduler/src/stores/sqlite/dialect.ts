@@ -40,7 +40,7 @@ const LISTING: Listing = {
   statusPredicate: () => "true",
 
   jobs(_, { groupKey, status, work, works, namespace, hint, order }, conditions, count) {
-    if (groupKey !== undefined) return `mesh_jobs j indexed by mesh_jobs_by_group ${conditions}`;
+    if (groupKey) return `mesh_jobs j indexed by mesh_jobs_by_group ${conditions}`;
     if ((status ?? work ?? works ?? namespace) === undefined)
       return `mesh_jobs j indexed by mesh_jobs_newest ${conditions}`;
     const byKind = `${KINDS}

@@ -26,6 +26,8 @@ import { CLAIM, pickStatements } from "./claim-statements.ts";
  * A search for the next groups stops after marking this many as only for other workers' handlers.
  */
 const MAX_MARKED = 250;
+/** The most Jobs that one statement moves out of the lane `fifo`. */
+const MAX_MOVED = 5_000;
 
 /** Returns SQLite's exchange, which stores results and claims Jobs in one transaction. */
 export function sqliteExchange(database: SqlDatabase, lastLimits: Map<string, unknown>): Exchange {
@@ -174,6 +176,10 @@ function pickOperations(
       const values = named({ works, groupKey, limit });
       if (groupKey !== NO_GROUP)
         return select<Candidate>(send, ofGroups(isOrdered).firstJobs, values);
+      if (isOrdered) {
+        await send(CLAIM.leaveFifo, named({ works: handlers, limit: MAX_MOVED }));
+        return select<Candidate>(send, picks.ungroupedHead, values);
+      }
       const sorted = await select<Candidate>(send, picks.byPriority.firstJobs, values);
       const plain = await select<Candidate>(send, picks.firstPlainJobs, values);
       return [...sorted, ...plain].sort(compareQueued).slice(0, limit);
@@ -190,8 +196,8 @@ function pickOperations(
         if (end.readyAt !== 0) await send(ofGroups(isOrdered).blockTurn, named(end));
       }
     },
-    async outlook(works) {
-      const rows = await send(CLAIM.outlook, named({ works }));
+    async outlook(works, isInLine) {
+      const rows = await send(isInLine ? CLAIM.outlookInLine : CLAIM.outlook, named({ works }));
       return { nextAt: firstInstant(rows) ?? Infinity, hasGroups: Boolean(rows[0]?.has_turns) };
     },
   } satisfies Partial<QueueTransaction>;

@@ -25,6 +25,7 @@ import { waits } from "./migrations/014-waits.ts";
 import { upkeep } from "./migrations/015-upkeep.ts";
 import { DROP_KEEP_CHILD, lockOut } from "./migrations/016-lock-out.ts";
 import { runTurns } from "./migrations/017-run-turns.ts";
+import { orderAndPatches } from "./migrations/018-order-and-patches.ts";
 import type { CompatibleMigration } from "./migrations/compatible.ts";
 import { usedByOlderProcess } from "./older-processes.ts";
 import { query, type SqliteDatabase } from "./statement.ts";
@@ -50,6 +51,7 @@ const MIGRATIONS: readonly Migration[] = [
   countsAndRequeued,
   lockOut,
   runTurns,
+  orderAndPatches,
 ];
 
 /** The migrations that record no step. They run before `lockOut`, as a part of its step. */

@@ -12,7 +12,7 @@ import { sqliteStore } from "../../support/internal-stores.ts";
 
 const dialect = sqliteStore(":memory:").database as SqlDatabase;
 const ofJobs = jobStatements(dialect);
-const { byPriority, inOrder, firstPlainJobs } = pickStatements();
+const { byPriority, inOrder, firstPlainJobs, ungroupedHead } = pickStatements();
 const statements = {
   ...ofJobs,
   ...ofJobs.data,
@@ -22,6 +22,7 @@ const statements = {
   ...CLAIM,
   ...byPriority,
   firstPlainJobs,
+  ungroupedHead,
   orderedHead: inOrder.firstJobs,
   orderedTurns: inOrder.ownTurns,
   markOrderedTurns: inOrder.markTurns,
@@ -50,7 +51,10 @@ it.each([
   ["markOrderedTurns", "debounced ordered"],
   ["orderedTurns", "debounced ordered"],
   ["members", "queue"],
-  ["stalledGroups", "ordered"],
+  ["ungroupedHead", "debounced leases queue ungrouped"],
+  ["outlookInLine", "debounced leases queue ungrouped"],
+  ["leaveFifo", "queue"],
+  ["stalledGroups", "ordered queue ungrouped"],
   ["handler", "debounced queue sorted"],
   ["promote", "queue"],
   ["countLeases", "leases"],
@@ -58,7 +62,7 @@ it.each([
   ["leases", "leases"],
   ["expiredLeases", "leases"],
   ["waitingHandlers", "queue"],
-  ["predecessors", "debounced ordered"],
+  ["predecessors", "debounced ordered queue ungrouped"],
   ["findByKey", "unique"],
   ["takeEnded", "awaited"],
   ["findWork", "awaited"],

@@ -20,6 +20,7 @@ import { requests } from "./018-requests.ts";
 import { requestLookups } from "./019-request-lookups.ts";
 import { fence } from "./020-fence.ts";
 import { runTurns } from "./021-run-turns.ts";
+import { orderAndPatches } from "./022-order-and-patches.ts";
 import { revokeDefault } from "./call-privileges.ts";
 import type { WithLargeTable } from "./deferred.ts";
 import { FUNCTIONS, PUBLIC_CALLS, routines, TRIGGER_TABLES } from "./routines.ts";
@@ -70,6 +71,7 @@ const MIGRATIONS = [
   requestLookups,
   fence,
   runTurns,
+  orderAndPatches,
 ];
 
 /**

@@ -42,6 +42,7 @@ declare
   leased tid[];
   reserved tid[];
   counted text[];
+  in_order text[];
   with_successors mesh.queue_facts[];
   -- What each inspection and each round has found, in order.
   findings json[];
@@ -85,6 +86,7 @@ begin
         ahead_bytes := ahead_bytes - result.bytes;
         reserved := reserved || result.jobs;
         counted := counted || case when q.limits is not null then q.works end;
+        in_order := in_order || case when q.is_ordered then q.works end;
       else
         leased := leased || result.jobs;
       end if;
@@ -97,7 +99,7 @@ begin
         with_successors := with_successors || q;
       end if;
     end loop;
-    return query select * from mesh.hold_jobs(r, leased, reserved, counted);
+    return query select * from mesh.hold_jobs(r, leased, reserved, counted, in_order);
     exit when asked is null;
     leased := null;
     reserved := null;
@@ -105,7 +107,7 @@ begin
 
   if with_successors is not null then
     reserved := mesh.pick_successors(with_successors, r, least(ahead_bytes, response_bytes));
-    return query select * from mesh.hold_jobs(r, null, reserved, counted => null);
+    return query select * from mesh.hold_jobs(r, null, reserved, counted => null, in_order => null);
   end if;
   return next mesh.report_row(json_build_object(
     'at', began_at, 'findings', findings, 'queue_rows_read', :queue_rows_read - read_before));
@@ -255,10 +257,10 @@ begin
 end $$;
 
 -- Step 5. Writes the leases and reservations, and returns the Jobs. For the handlers in `counted`,
--- a reservation uses a slot of the Job's group, like a lease. The setting mesh.claim_step keeps the
--- update triggers of the table from firing.
+-- a reservation uses a slot of the Job's group, like a lease; for those `in_order`, also without a
+-- group. The setting mesh.claim_step keeps the update triggers of the table from firing.
 create or replace function mesh.hold_jobs(
-  r mesh.claim_request, leased tid[], reserved tid[], counted text[])
+  r mesh.claim_request, leased tid[], reserved tid[], counted text[], in_order text[])
 returns setof mesh.exchange_row language plpgsql as $$
 begin
   if leased <> '{}' then
@@ -284,7 +286,8 @@ begin
     return query update mesh.jobs j
       set version = version + 1,
         reserved_until = r.lease_until,
-        lease_expires_at = case when work = any(counted) and group_key <> '' then r.lease_until end,
+        lease_expires_at = case when work = any(counted) and group_key <> '' or work = any(in_order)
+          then r.lease_until end,
         was_abandoned = was_abandoned or reserved_until is not null
       from unnest(reserved) address
       where j.ctid = address

@@ -3,7 +3,8 @@
 --
 -- A waiting Job is in one of three lanes. Without a group, priority or debounce key it is in fifo,
 -- ordered by due time. Any other is in delayed until it is due, and then in sorted, ordered by
--- group and priority. So no scan passes the Jobs of tomorrow.
+-- group and priority. So no scan passes the Jobs of tomorrow. The claim of an ordered queue moves
+-- Jobs out of fifo, because only the other lanes have an index in enqueue order.
 
 -- Picks up to quota Jobs. turn_at is when a delayed Job or a group next needs a visit.
 create or replace function mesh.pick_queue(
@@ -17,6 +18,9 @@ declare
   ungrouped mesh.group_turn;
   picked record;
 begin
+  if q.is_ordered and q.fifo_at is not null then
+    perform mesh.leave_fifo(q, r);
+  end if;
   if q.timer_at <= r.now then
     select * into has_new_jobs, has_new_turns, has_turns from mesh.promote_due(q, r);
   end if;
@@ -35,6 +39,19 @@ begin
     has_more := cardinality(picks.jobs) = quota or picks.bytes_left <= 0;
   end if;
   has_more := has_more or has_new_jobs or has_new_turns;
+end $$;
+
+-- Moves the Jobs of an ordered queue to the lanes in which ordered_head needs no scan.
+create or replace function mesh.leave_fifo(q mesh.queue_facts, r mesh.claim_request)
+returns void language plpgsql as $$
+declare
+  max_rows constant int := 5000;
+begin
+  update mesh.jobs set lane = case when due_at <= r.now then 'sorted' else 'delayed' end
+  where ctid = any(array(select plain.ctid from unnest(q.members) member, lateral (
+    select ctid from mesh.jobs
+    where work = member and lane = 'fifo' and due_at >= q.fifo_at and worker is null
+    order by due_at, seq limit max_rows for update skip locked) plain));
 end $$;
 
 -- Moves due Jobs to the sorted lane, where a trigger gives their groups a turn, and due turns to
@@ -111,7 +128,8 @@ begin
         where ctid = head.address and head.is_startable
           and head.handler = any(q.works || picks.other_works)
         for update skip locked) job
-      where t.group_key <> '' and t.room > 0;
+      where coalesce(t.room > 0, true);
+    return;
   end if;
   return query select t.ordinality::int, t.wanted, t.room, job.ctid, name, job.seq, job.size
     from unnest(turns) with ordinality t, unnest(q.works || picks.other_works) name,
@@ -132,7 +150,7 @@ begin
             and (debounce_key is null
               or q.has_debounce and mesh.is_first_of_key(work, debounce_key, seq))
           order by priority desc, due_at, seq limit most.count for update skip locked) sorted) job
-    where coalesce(t.room > 0, true) and (t.group_key = '' or not q.is_ordered)
+    where coalesce(t.room > 0, true)
     order by t.ordinality, job.priority desc, job.due_at, job.seq;
 end $$;
 
@@ -150,9 +168,11 @@ language plpgsql as $$
 declare
   head record;
 begin
-  if of_group <> '' and q.is_ordered then
+  if q.is_ordered then
     head := mesh.ordered_head(q, r, of_group);
-    free_at := head.free_at;
+    if head.handler = any(handlers) and head.address <> all(picked) then
+      free_at := head.free_at;
+    end if;
     waiting_works := array[head.handler];
     return;
   end if;
@@ -190,7 +210,8 @@ end $$;
 
 -- Finds the waiting Job of a group that was enqueued first. free_at is when it may start, or null
 -- while it waits for its debounce key. It may not start while an earlier call of mesh.enqueue for
--- the group is unconverted.
+-- the group is unconverted. The Jobs without a group have no head while one of them holds a lease,
+-- because count_group_room does not count those.
 create or replace function mesh.ordered_head(
   q mesh.queue_facts, r mesh.claim_request, of_group text,
   out address tid, out handler text, out free_at bigint, out is_startable boolean)
@@ -200,12 +221,26 @@ declare
   recheck_ms constant int := 500;
   job record;
 begin
+  -- The leases are read first, because an attempt that fails meanwhile becomes the head again.
+  if of_group = '' then
+    perform from unnest(q.members) member, lateral (select from mesh.jobs
+      where work = member and group_key = '' and lease_expires_at is not null
+      order by lease_expires_at limit 1) leased;
+    if found then
+      return;
+    end if;
+  end if;
   select *, (mesh.earlier_request(q.members, of_group, seq)).id is not null as is_behind into job
   from (select first.* from unnest(q.members) member, lateral (
-      select ctid as address, work, seq, due_at, reserved_until, debounce_key from mesh.jobs
-      where work = member and group_key = of_group and group_key <> ''
-        and due_at is not null and worker is null
-      order by seq limit 1) first
+      with waiting as not materialized (
+        select ctid as address, work, seq, due_at, reserved_until, debounce_key, lane, group_key
+        from mesh.jobs where work = member and due_at is not null and worker is null)
+      (select * from waiting where group_key = of_group and group_key <> '' order by seq limit 1)
+      union all
+      (select * from waiting where of_group = '' and group_key = '' and lane <> 'fifo'
+        order by seq limit 1)
+      union all
+      (select * from waiting where of_group = '' and lane = 'fifo' order by due_at, seq)) first
     order by seq limit 1) head;
   address := job.address;
   handler := job.work;

@@ -38,7 +38,8 @@ end $$;
 
 -- The first request of a group, if it goes before the Job with this seq or there is no such Job.
 -- A group's key is a hash of four digits, a colon, the namespace, a slash and the name: see
--- model/flow-keys.ts.
+-- model/flow-keys.ts. The requests without a group have no index by place, which would slow every
+-- plain call, so for them it returns the earlier request that is due first.
 create or replace function mesh.earlier_request(
   handlers text[], of_group text, job_seq bigint, out id text, out due_at bigint)
 language plpgsql stable :pinned_plans as $$
@@ -46,6 +47,15 @@ language plpgsql stable :pinned_plans as $$
 declare
   slash constant int := strpos(of_group, '/');
 begin
+  if of_group = '' then
+    select first.id, first.due into id, due_at from unnest(handlers) handler, lateral (
+      select id, :request_due_at as due from mesh.requests
+      where kind = 'job' and name = handler collate "default"
+        and place < coalesce(job_seq, 9223372036854775807) and :request_group is null
+      order by :request_due_at, seq limit 1) first
+    limit 1;
+    return;
+  end if;
   select first.id, first.due into id, due_at from unnest(handlers) handler, lateral (
     select id, :request_due_at as due, place from mesh.requests
     where name = handler collate "default"

@@ -21,5 +21,6 @@ end $$;
 
 create constraint trigger restore_place_on_delete after delete on mesh.requests
 deferrable initially deferred
-for each row when (old.options::jsonb ->> 'group' is not null)
+for each row when (old.kind = 'job'
+  and current_setting('mesh.is_page_ordered', true) is distinct from 'false')
 execute function mesh.restore_place();

@@ -53,6 +53,10 @@ begin
     outcome := 'more';
   end if;
   return next;
+  -- The setting spares a page without an ordered queue the trigger restore_place.
+  perform set_config('mesh.is_page_ordered', (exists (
+    select from (select distinct name from mesh.requests where ctid = any(picked) offset 0) page
+    where mesh.ordered_handlers(name) is not null))::text, true);
   return query delete from mesh.requests where ctid = any(picked)
     returning null::text, namespace, id, kind, name, value, options, called_at, seq;
 end $$;
