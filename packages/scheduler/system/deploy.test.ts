@@ -16,26 +16,32 @@ import { startPgBouncer } from "./pgbouncer.ts";
 
 const POLL = { timeout: 60_000 };
 
-/** The README's service, with a handler that takes a second and honours its signal. */
-function serviceCode(): string {
-  const [code = ""] = examplesOf("packages/scheduler/README.md");
-  const slow = `work: { report: async ({ runId, signal }) => {
-    console.log("started", runId);
-    await (await import("node:timers/promises")).setTimeout(1000, 0, { signal });
+/**
+ * The README's service, with a handler that honours its signal. It takes a second, in three steps
+ * if it has an input. With `isDirect`, `stop` itself is the first handler of SIGTERM.
+ */
+function serviceCode(isDirect: boolean): string {
+  const [readme = ""] = examplesOf("packages/scheduler/README.md");
+  const code = `${readme}\n${isDirect ? 'process.prependListener("SIGTERM", scheduler.stop);' : ""}`;
+  const slow = `work: { report: async ({ runId, input, step, signal }) => {
+    const { setTimeout } = await import("node:timers/promises");
+    const work = (name, ms) => (console.log("started", name), setTimeout(ms, 0, { signal }));
+    if (!input) return work(runId, 1000);
+    for (const name of "abc") await step(name, () => work(runId + name, 330));
   } },`;
   const compilerOptions = { module: ts.ModuleKind.ESNext, target: ts.ScriptTarget.ES2022 };
   return ts.transpileModule(code.replace(/work: \{ report.*/, slow), { compilerOptions })
     .outputText;
 }
 
-it.skipIf(process.env.MESH_TEST_POSTGRES_URL === undefined)(
-  "the README's service, packed and behind PgBouncer, loses and repeats nothing in a deploy",
-  async () => {
+it.skipIf(process.env.MESH_TEST_POSTGRES_URL === undefined).each([false, true])(
+  "the README's service, packed and behind PgBouncer, repeats nothing in a deploy (direct stop: %s)",
+  async (isDirect) => {
     const consumer = await installPacked(["pg", "express"]);
     onTestFinished(consumer.remove);
     const pooler = await startPgBouncer(await freshDatabase());
     onTestFinished(pooler.stop);
-    writeFileSync(join(consumer.folder, "service.mjs"), serviceCode());
+    writeFileSync(join(consumer.folder, "service.mjs"), serviceCode(isDirect));
     const replica = () => {
       const env = { DATABASE_URL: pooler.url, PORT: "0" };
       const child = spawn(process.execPath, ["service.mjs"], { cwd: consumer.folder, env });
@@ -53,7 +59,8 @@ it.skipIf(process.env.MESH_TEST_POSTGRES_URL === undefined)(
     const enqueueUntil = async (isDone: () => boolean) => {
       while (!isDone()) {
         expect(ids.length).toBeLessThan(600);
-        ids.push((await web.enqueue({ work: "report", id: `job-${ids.length}` })).id);
+        const job = { work: "report", id: `job-${ids.length}`, input: ids.length % 2 };
+        ids.push((await web.enqueue(job)).id);
         await sleep(100);
       }
     };
@@ -63,7 +70,7 @@ it.skipIf(process.env.MESH_TEST_POSTGRES_URL === undefined)(
     const next = replica();
     await enqueueUntil(() => next.started.length > 0);
     const before = old.started.length;
-    await enqueueUntil(() => old.started.length > before);
+    await enqueueUntil(() => old.started.slice(before).some((name) => name.endsWith("a")));
     old.child.kill("SIGTERM");
     await enqueueUntil(() => old.child.exitCode !== null);
 
@@ -73,6 +80,10 @@ it.skipIf(process.env.MESH_TEST_POSTGRES_URL === undefined)(
         .poll(() => web.job(id), POLL)
         .toMatchObject({ status: "succeeded", attempts: 1 });
     }
-    expect([...old.started, ...next.started].sort()).toEqual(ids.sort());
+    const parts = ids.flatMap((id, i) => (i % 2 ? [..."abc"].map((name) => id + name) : id));
+    expect([...old.started, ...next.started].sort()).toEqual(parts.sort());
+    const isHandedOver = (id: string) =>
+      old.started.includes(`${id}a`) && next.started.includes(`${id}c`);
+    expect(ids.filter(isHandedOver)).not.toEqual([]);
   },
 );
