@@ -1,13 +1,11 @@
-// Preloaded into the cut-over script. KILL_AT=remove:3 kills it before its third `remove`.
+// Preloaded into the cut-over script. KILL_AT=3 kills it before its third removal from Redis.
 import { createRequire } from "node:module";
 
-const { Job, Queue } = createRequire(import.meta.url)("bullmq");
-const [method, count] = process.env.KILL_AT.split(":");
-const { prototype } = method in Queue.prototype ? Queue : Job;
-const original = prototype[method];
+const { Redis } = createRequire(import.meta.url)("ioredis");
+const { multi } = Redis.prototype;
 let calls = 0;
-prototype[method] = function (...args) {
+Redis.prototype.multi = function (...args) {
   calls += 1;
-  if (calls === Number(count)) process.kill(process.pid, "SIGKILL");
-  return original.apply(this, args);
+  if (calls === Number(process.env.KILL_AT)) process.kill(process.pid, "SIGKILL");
+  return multi.apply(this, args);
 };
