@@ -60,7 +60,7 @@ inChromium("queues in the dashboard", () => {
     const { page, scheduler, queue } = await open("#/overview?work=mail");
     await doAction(page, "Edit limits", { "in total": "3" });
     expect((await queue("mail"))?.limits).toEqual({ concurrency: { global: 3 }, ordered: true });
-    await scheduler.setLimits("mail", { ordered: false });
+    await scheduler.setLimits("mail", { concurrency: null, ordered: false });
     await waitForText(page, "This handler has no limits.");
     await doAction(page, "Edit limits", { "in total": "5" });
     expect((await queue("mail"))?.limits).toEqual({ concurrency: { global: 5 } });
