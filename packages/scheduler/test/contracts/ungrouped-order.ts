@@ -1,6 +1,7 @@
 import { describe, expect, it, vi } from "vitest";
 import type { JobContext } from "../../src/index.ts";
 import { readOverview } from "../../src/monitor/overview.ts";
+import { claimJobs } from "../support/claims.ts";
 import { WAIT } from "../support/exchange.ts";
 import { type MakeStore, worldOf } from "./shared-queues.ts";
 
@@ -67,6 +68,16 @@ export function ungroupedOrderContract(name: string, make: MakeStore): void {
       for (let i = 0; i < 3; i += 1)
         await enqueue(ids.slice(20 * i, 20 * i + 20).join(" "), { priority: i });
       await vi.waitFor(() => expect(log).toEqual(ids.flatMap((id) => [id, id])), WAIT);
+    });
+
+    it("stay blocked after a claim has passed many blocked groups", async () => {
+      const { connect, handler, producer, store } = worldOf(make);
+      await connect({ work: { a: { handler, ordered: true } } }).runDue();
+      const groups = [{}, ...Array.from({ length: 100 }, (_, i) => ({ group: `g${i}` }))];
+      await producer.enqueueMany([...groups, ...groups].map((of) => ({ work: "a", ...of })));
+      const claim = { works: ["a"], worker: "w", leaseMs: 1e6 };
+      expect(await claimJobs(store, { ...claim, limit: 200 })).toHaveLength(groups.length);
+      expect(await claimJobs(store, { ...claim, limit: 1 })).toEqual([]);
     });
 
     it("include the runs of schedules", async () => {
