@@ -305,7 +305,7 @@ export const CALLS: {
     some({ namespace, timeoutSeconds: one(1, 5), signal: yes }, 0.2, ["timeoutSeconds"]),
   ],
   cancel: [6, job, some({ namespace, transaction }, 0.2)],
-  retry: [4, job, inNamespace],
+  retry: [4, job, some({ namespace, discardMessage: one("unsent") }, 0.1)],
   rerun: [2, job, inNamespace],
   jobs: [1, jobsQuery],
   counts: [1, inNamespace],

@@ -31,9 +31,7 @@ export interface WorkSpec extends JobPolicy {
 
 /** The spec of an enqueued Job, as it is stored. */
 export interface EnqueuedSpec extends WorkSpec {
-  /**
-   * The fields that its caller gave, of those that can have defaults. If absent, all count as given.
-   */
+  /** The fields that its caller gave, of those that can have defaults. All of them if absent. */
   readonly given?: readonly string[] | undefined;
 }
 

@@ -44,7 +44,7 @@ export function enqueueManyContract(name: string, make: () => Promise<StoreUnder
       await scheduler.enqueue({ work: "count", id: "old", input: 1 });
       const views = await scheduler.enqueueMany([
         { work: "mail", id: "new" },
-        { work: "count", id: "old" },
+        { work: "count", id: "old", input: 3 },
         { work: "mail", id: "new", input: 2 },
       ]);
       expect(views.map(({ id, work, isNew }) => [id, work, isNew])).toEqual([

@@ -21,8 +21,15 @@ const kept = fc.oneof(
   fc.bigInt64Array(),
 );
 const refused = fc.constantFrom<unknown>(
-  ...[Number.NaN, Infinity, 1n, Symbol("a"), new Date(Number.NaN)],
-  ...[new Set([1]), new Map([[1, 2]]), { [Symbol("or")]: 1 }, Object.assign([1], { total: 9 })],
+  Number.NaN,
+  Infinity,
+  1n,
+  Symbol("a"),
+  new Date(Number.NaN),
+  new Set([1]),
+  new Map([[1, 2]]),
+  { [Symbol("or")]: 1 },
+  Object.assign([1], { total: 9 }),
 );
 const key = fc.oneof(
   fc.constantFrom("value", "dates", "types", "error", "__proto__"),
