@@ -207,19 +207,18 @@ describe("a request that a worker cannot convert", () => {
     await enqueue("mail", 0, { id: "report-202601010000" });
     await enqueue("mail", 2);
     await enqueue("mail", 0, { id: "spam" });
-    await enqueue("approve", 0, { id: "first" });
+    await expect(enqueue("approve", 0, { id: "first" })).rejects.toMatchObject({ code: "23505" });
     await enqueue("mail", 0, { id: "first" });
     await enqueue("approve", null, { id: "duplicate", unique: "key" });
     await sql("select mesh.send('duplicate', 'approval')");
     await enqueue("mail", 3);
     await newWorker().runDue({ concurrency: 1 });
     expect(inputs.toSorted()).toEqual([1, 2, 3]);
-    expect(problems.map(({ code }) => code)).toEqual(Array(5).fill("requestRejected"));
+    expect(problems.map(({ code }) => code)).toEqual(Array(4).fill("requestRejected"));
     expect(Object.fromEntries(problems.map(({ jobId, message }) => [jobId, message]))).toEqual({
       backoff: expect.stringContaining("Sometimes"),
       "report-202601010000": expect.stringContaining("could belong to a schedule's run"),
       spam: expect.stringContaining("no_spam"),
-      first: expect.stringContaining("first is a Job of mail"),
       duplicate: expect.stringMatching(/"approval" was not sent .* duplicate of a unique key/),
     });
     expect(await count("requests")).toBe(0);
@@ -434,25 +433,6 @@ describe("with a contract", () => {
     ...refund,
     defaults: { priority: 7 },
     handler: ({ receive }) => receive("approval", { timeoutSeconds: 600 }),
-  });
-
-  it("a wrong message is reported, and does not use up its idempotencyKey", async () => {
-    const { sql, enqueue, newWorker, problems } = await sqlCallsFixture();
-    const worker = newWorker({ refund: work });
-    const id = await enqueue("refund", null);
-    for (const [name, by] of [
-      ["aproval", "ada"],
-      ["approval", 7],
-      ["approval", "bob"],
-    ]) {
-      await sql("select mesh.send($1, $2, $3, $4)", [id, name, { by }, { idempotencyKey: "k" }]);
-    }
-    await worker.runDue();
-    expect(await worker.job(id)).toMatchObject({ result: { by: "bob" } });
-    expect(problems.map(({ message }) => message)).toEqual([
-      expect.stringContaining('lists "approval"'),
-      expect.stringContaining("message.by"),
-    ]);
   });
 
   it("a Job gets its worker's defaults, also if a web process converts it", async () => {

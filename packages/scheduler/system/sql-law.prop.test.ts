@@ -53,7 +53,7 @@ type Call = typeof call extends fc.Arbitrary<infer T> ? T : never;
 /** These calls notice a request that repeats an id, until it is converted: see limits.md. */
 const SEE_REPEATED_IDS = ["send", "whyJob", "metrics", "attention"];
 
-const CODES: Record<string, string> = { P0002: "notFound", 55000: "conflict" };
+const CODES: Record<string, string> = { P0002: "notFound", 55000: "conflict", 23505: "conflict" };
 
 /** The value without what depends on the clock. */
 const timeless = (value: unknown): unknown =>

@@ -64,8 +64,6 @@ describe("an invalid call", () => {
 describe("a message", () => {
   const handler = ({ receive }: HandlerContext) => receive("paid", { timeoutSeconds: 600 });
   const messages = { paid: z.number() };
-  const logOf = (job?: { logs?: readonly { text: string }[] }) =>
-    job?.logs?.map(({ text }) => text);
 
   it("is not judged by the older contract of another service", async () => {
     const { enqueue, sql, newWorker, problems } = await sqlCallsFixture();
@@ -78,7 +76,7 @@ describe("a message", () => {
   });
 
   it.each(["the worker", "another process"])(
-    "that is invalid shows on its Job if %s converts it",
+    "that is invalid fails the attempt and is kept, if %s converts it",
     async (who) => {
       const { enqueue, sql, newWorker } = await sqlCallsFixture();
       const id = await enqueue("order", null);
@@ -93,11 +91,14 @@ describe("a message", () => {
       const worker = newWorker({ order: { messages, handler } });
       await worker.runDue();
       const job = await worker.job(id);
-      const shown = [...(job?.unreadMessages ?? []).map(({ name }) => name), ...(logOf(job) ?? [])];
-      expect([job?.result, shown]).toEqual([
-        2,
-        [expect.stringContaining("payd"), expect.stringMatching(/"paid".*invalid message/)],
-      ]);
+      expect(job).toMatchObject({
+        status: "failed",
+        message: expect.stringMatching(/"paid".*invalid message/),
+        unreadMessages: ["payd", "paid", "paid"].map((name) => ({ name })),
+      });
+      await worker.retry(id, { discardMessage: "paid" });
+      await worker.runDue();
+      expect((await worker.job(id))?.result).toBe(2);
     },
   );
 

@@ -25,6 +25,9 @@ begin
     raise program_limit_exceeded using message = 'input is nested more than 32 levels deep',
       hint = 'Flatten it, or pass it as a string.';
   end if;
+  if checked ? 'id' then
+    perform mesh.check_id(coalesce(checked ->> 'namespace', 'default'), job_id, work);
+  end if;
   -- The limit of 256 KiB for a Job includes its options.
   perform mesh.add_request('job', job_id, work, mesh.checked_size('input', input, 255), checked);
   return job_id;
@@ -60,6 +63,26 @@ begin
     raise object_not_in_prerequisite_state using
       message = format('the message %s was not sent to %s: the Job has finished', name, job_id),
       hint = 'Send messages only to a Job that is pending or running.';
+  end if;
+end $$;
+
+-- Raises an error if the id belongs to a Job of another handler that has not expired.
+create or replace function mesh.check_id(job_namespace text, job_id text, job_work text)
+returns void language plpgsql
+:pinned_plans as $$
+declare
+  owner constant text := coalesce(
+    (select work from mesh.jobs where namespace = job_namespace and id = job_id
+      and (status in ('pending', 'running')
+        or wake_at > date_part('epoch', clock_timestamp()) * 1000 is not false)),
+    (select name from mesh.requests
+      where namespace = job_namespace and id = job_id and kind = 'job' order by seq limit 1));
+begin
+  if owner <> job_work then
+    raise unique_violation using
+      message = format('no Job for %s was enqueued, because %s is a Job of %s',
+        job_work, job_id, owner),
+      hint = 'All handlers share one set of ids, so add a prefix.';
   end if;
 end $$;
 
