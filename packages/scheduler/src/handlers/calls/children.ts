@@ -206,9 +206,10 @@ async function readOutcomes(
     return { at: now, rank: RANK.first, run };
   }
   const { children, bytes } = await loadChildren(given, created, MAX_RESULT_BYTES);
+  const current = new Map(given.indexes?.map((first, index) => [first, index]));
   const all = children.map((child, index): StoredChild => {
     if (child !== undefined) return outcomeOf(child, bytes);
-    const id = given.jobs?.[currentIndexOf(given, index)]?.id ?? childIdOf(created.call, index);
+    const id = given.jobs?.[current.get(index) ?? index]?.id ?? childIdOf(created.call, index);
     return { id, status: "cancelled", result: undefined, error: "it was deleted" };
   });
   const ends = children.map((child) => child?.endedAt ?? now);

@@ -17,6 +17,10 @@ import { type AttemptHandle, leaseLost } from "../attempt/attempt.ts";
 import { duringOutage } from "../attempt/outage.ts";
 
 const MAX_CALLS = 1_000;
+/** Bounds the results of all steps of a Job, because each replay loads them. */
+const MAX_TOTAL_BYTES = 64 * 2 ** 20;
+const TOO_LARGE =
+  "the steps of a Job can return 64 MiB in all: store large results elsewhere and return keys";
 /**
  * Matches the names of internal journal entries (due times, race winners, errors), which are not
  * steps.
@@ -94,6 +98,8 @@ export interface Journal {
   get(name: string): Entry | undefined;
   /** Counts a call towards the Job's limit of steps, and throws if that is exceeded. */
   admit(name: string): void;
+  /** Counts a step's encoded `Outcome`. Returns it, or an error if the total would be too large. */
+  admitResult(json: string): string;
   /** Stores an entry under `name`. `json` is an encoded `Outcome`, to which `fields` are added. */
   save(name: string, json: string, fields?: Partial<Entry>, write?: WriteEntry): Promise<void>;
   /** The highest sequence number among the outcomes that earlier executions have stored. */
@@ -110,6 +116,7 @@ export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
   const entries = new Map<string, Entry>();
   const calls = new Set<string>();
   let lastOrder = 0;
+  let bytes = 0;
   for (const { name, value, at } of stored) {
     const entry: Partial<Entry> = JSON.parse(value);
     const isOutcome = !BOOKKEEPING.test(name) && !name.endsWith(" (children)");
@@ -117,6 +124,7 @@ export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
     // entries, such as children, sort right after the previous outcome.
     const position = entry.position ?? { order: lastOrder + (isOutcome ? 1 : 0.5) };
     if (isOutcome) lastOrder = Math.max(lastOrder, position.order);
+    if (isOutcome && !name.endsWith(" (message)")) bytes += Buffer.byteLength(value);
     if (!BOOKKEEPING.test(name)) calls.add(name);
     entries.set(name, { ...entry, at, position });
   }
@@ -128,6 +136,12 @@ export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
       if (calls.has(name) || calls.size < MAX_CALLS) return void calls.add(name);
       const limit = `a Job can have ${MAX_CALLS} steps, including calls of children and receive`;
       throw new PermanentError(`${limit}: do more in each, or split the Job`);
+    },
+    admitResult(json) {
+      const total = bytes + Buffer.byteLength(json);
+      if (total > MAX_TOTAL_BYTES) return JSON.stringify({ error: TOO_LARGE });
+      bytes = total;
+      return json;
     },
     async save(name, json, fields = {}, write = undefined) {
       const entry = { ...JSON.parse(json), ...fields };

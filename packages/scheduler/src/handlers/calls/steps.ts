@@ -11,7 +11,7 @@ import { type Call, checkCallName, RANK, type Ready } from "./call.ts";
 import type { CallState } from "./call-state.ts";
 import { dueTime, type Entry, keyedName } from "./journal.ts";
 
-const MAX_STEP_BYTES = 64 * 1024;
+const MAX_STEP_BYTES = 8 * 2 ** 20;
 
 /** The call for `step`. It runs `body`, after waiting for the due time if the step is delayed. */
 export function stepCall(
@@ -45,7 +45,8 @@ export function stepCall(
       const run: Ready["run"] = async ({ enter, end }) => {
         const value = await enter(body);
         if (value === SNOOZE) throw value;
-        const json = encodeOutcome(value, { maxBytes: MAX_STEP_BYTES, allowsLosses: true });
+        const encoded = encodeOutcome(value, { maxBytes: MAX_STEP_BYTES, allowsLosses: true });
+        const json = journal.admitResult(encoded);
         const fields = { position: end() };
         // After `complete`, store no step: the handler's transaction decides whether this work
         // counts.
