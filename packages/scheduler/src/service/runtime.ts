@@ -1,5 +1,5 @@
 import { lazySystemZones } from "@mesh/zones";
-import { periodsOf } from "../jobs/keep-days.ts";
+import { periodRenewer, periodsOf } from "../jobs/keep-days.ts";
 import { convertInLookups } from "../jobs/requests.ts";
 import type { SchedulerEvent } from "../model/events.ts";
 import { ownerOfHook } from "../model/failure-hook.ts";
@@ -95,6 +95,8 @@ export function storeOpener(runtime: Runtime): {
   /** The last opening that succeeded. */
   let finished: Promise<void> | undefined;
   let endWarnings: (() => void) | undefined;
+  const renewPeriods = periodRenewer(runtime);
+  let renewal: Promise<void> | undefined;
   /** The tables are made at the first use. A failure is tried again at the next. */
   const begin = (): Promise<Runtime> => {
     observed ??= withTelemetry(runtime).then((loaded) => {
@@ -103,7 +105,11 @@ export function storeOpener(runtime: Runtime): {
       isObserved = true;
       return loaded;
     });
-    if (opened !== undefined) return observed;
+    opened ??= startOpening();
+    renewal = renewPeriods(opened) ?? renewal;
+    return observed;
+  };
+  const startOpening = (): Promise<void> => {
     endWarnings ??= store.onWarning((warning) => {
       const event = { type: "store.warning", at: store.now(), ...warning } as const;
       void observed?.then(({ emit }) => emit(event));
@@ -117,8 +123,7 @@ export function storeOpener(runtime: Runtime): {
         if (opened === opening) opened = undefined;
       },
     );
-    opened = opening;
-    return observed;
+    return opening;
   };
   /** A caller's transaction waits for no other connection: it may hold the last one. */
   const open = async (transaction?: unknown): Promise<Runtime> => {
@@ -154,6 +159,7 @@ export function storeOpener(runtime: Runtime): {
     leave();
     const opening = opened;
     opened = undefined;
+    if (renewal !== undefined) await renewal;
     await opening?.then(store.close, () => undefined);
   };
   return { open, openNow, abandonOpening, close };

@@ -239,6 +239,20 @@ function sharing(make: MakeStore): void {
     },
   );
 
+  it("a worker without it deletes nothing that a process which only enqueues keeps", async () => {
+    const { scheduler: worker, connect, clock } = worldOf(make, { w() {} });
+    const web = connect({}, { keepDays: { jobs: 30 } });
+    // The later rounds are beyond the period that the first call has stored.
+    for (const id of ["a", "b", "c"]) {
+      await web.enqueue({ work: "w", id });
+      await web.job(id);
+      await worker.runDue();
+      clock.now += 20 * DAY * 1000;
+      await worker.runDue();
+      expect(await worker.job(id)).toBeDefined();
+    }
+  });
+
   it("a script without it keeps the history of schedules", async () => {
     const work = { w() {} };
     const { scheduler, connect, clock, pass } = worldOf(make, work, { keepDays: { ledger: 400 } });
