@@ -77,8 +77,8 @@ const OPTIONS = {
 export type Call = keyof typeof OPTIONS;
 
 /**
- * The calls that change more if an option is missing, with the options that do not select. Any
- * other is refused if it is `undefined`, which may be a variable that is unset by mistake.
+ * The calls whose scope widens when an option is missing, each with the options that may be
+ * `undefined`. Any other `undefined` option is refused, because it may be an unset variable.
  */
 const MAY_BE_UNDEFINED: Partial<Record<Call, readonly string[]>> = {
   pauseWork: ["until", "reason"],

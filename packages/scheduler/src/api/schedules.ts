@@ -86,7 +86,10 @@ export interface ScheduleCalls {
   runs(query?: RunsQuery): Promise<readonly RunView[]>;
   /** Creates a run and returns its id. It waits for an active one unless the policy is `Allow`. */
   trigger(schedule: string, options?: ScheduleScope): Promise<string>;
-  /** Repeats a run or any other Job as a new Job, and returns its id. */
+  /**
+   * Repeats a run or any other Job as a new Job, and returns its id. The fields that the Job's
+   * caller never gave come from the handler's present defaults.
+   */
   rerun(runId: string, options?: InNamespace): Promise<string>;
   /** The occurrences for which `backfill` would start a run, oldest first. */
   withoutRun(schedule: string, options: BackfillQuery): Promise<WithLeftOut<Date>>;

@@ -162,8 +162,10 @@ export function checkFilter(call: FilterCall, filter: unknown, extra?: unknown):
 
 /** A variable that is undefined or blank by mistake must not widen a change. */
 function refuseUnsetFields(call: FilterCall, filter: JobsFilter): void {
-  if (filter.search?.trim() === "")
-    throw typeError("invalidArgument", `${call}'s search is blank: pass a text, or omit the field`);
+  if (filter.search?.trim() === "") {
+    const fix = "pass a search term, or omit the field";
+    throw typeError("invalidArgument", `${call}'s search is blank: ${fix}`);
+  }
   const fields = Object.keys(filter).filter((field) => field !== "dryRun");
   const unset = fields.filter((field) => Reflect.get(filter, field) === undefined);
   if (unset.length === 0) return;

@@ -1,5 +1,5 @@
 // A store searches the stored text, which has the hidden values too. If the Jobs that match only by
-// such a value counted towards a page, its cursor would confirm a guess. So they are passed over.
+// such a value counted towards a page, its cursor would confirm a guess. So they are skipped.
 
 import type { JobRecord } from "../model/records.ts";
 import type { Redactor } from "../runtime/context.ts";
@@ -11,7 +11,7 @@ import {
   type ScannedJobs,
 } from "../stores/listing.ts";
 
-/** The least that a further scan reads, so that a small page does not need many. */
+/** The minimum size of each further scan, so that a small page does not need many scans. */
 const MIN_PART = 500;
 
 /** What `manage.scan` would return if the hidden values were not stored. Each Job is prepared. */

@@ -107,7 +107,7 @@ function maskHistory(record: JobRecord, mask: Mask): string {
 const maskTasks = (tasks: WorkState["tasks"] | undefined, mask: Mask): unknown =>
   tasks?.map((task) => ({ ...task, message: mask(task.message) }));
 
-/** What one Job has of hidden values, and the Jobs whose errors it may quote. */
+/** The hidden values of one Job, and the Jobs whose errors it may quote. */
 interface Holder {
   readonly secrets: readonly string[];
   readonly quoted: readonly JobKey[];

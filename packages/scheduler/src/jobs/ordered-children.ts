@@ -69,17 +69,17 @@ function refusal(index: number, blocker: string): Error {
 async function readPlaces(runtime: Runtime, parent: JobRecord, children: readonly JobRecord[]) {
   const { store, definitions } = runtime;
   const { flow, manage } = store;
-  const hasGroups = children.some(
+  const mayBeOrdered = children.some(
     (child) => child.flow?.groupKey || definitions?.limitsOf(child.work).ordered,
   );
-  const { find } = queueDirectory(hasGroups ? await flow.handlers() : []);
+  const { find } = queueDirectory(mayBeOrdered ? await flow.handlers() : []);
   const placeOf = (job: JobRecord): string | undefined => {
     const [{ name, limits = "{}" }, { groupKey }] = [find(job.work), flowOf(job)];
     return JSON.parse(limits).ordered ? `${name}\n${groupKey}` : undefined;
   };
   /** The parent and its ancestors, by the ordered group that each of them blocks. */
   const held = new Map<string | undefined, JobRecord>();
-  let ancestor: JobRecord | undefined = hasGroups ? parent : undefined;
+  let ancestor: JobRecord | undefined = mayBeOrdered ? parent : undefined;
   for (let left = factsOf(parent).parent?.depth ?? 0; ancestor && left >= 0; left -= 1) {
     if (placeOf(ancestor) !== undefined) held.set(placeOf(ancestor), ancestor);
     const id: string | undefined = factsOf(ancestor).parent?.id;

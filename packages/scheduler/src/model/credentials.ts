@@ -107,7 +107,7 @@ const FORMS = /* @__PURE__ */ [
   ([start, secret, flags = "gi"]) => new RegExp(`(?<start>${start})(?<secret>${secret})`, flags),
 );
 const PARAMETER = /([?&#;]([\w.%[\]-]{1,100})=)([^\s&"#?;]+)/g;
-/** The values that are missing, or already masked. */
+/** Matches a value that is missing, or already masked. */
 const NO_SECRET = /^["']?((undefined|null)(?![\w-]|, )|\[omitted\]|\[redacted\])/;
 
 /** Replaces each credential in a text with `mask`. */

@@ -29,7 +29,8 @@ export interface EnqueuedJob extends Omit<JobPolicy, "name"> {
    */
   readonly input?: unknown;
   /**
-   * Deduplicates the Job for as long as it is retained. Generated if omitted.
+   * Deduplicates the Job for as long as it is retained. Generated if omitted. An id that a Job of
+   * another handler has is rejected with the code `conflict`.
    * It has 1 to 200 characters, and no control characters. `<name>-<YYYYMMDDhhmm>` with a real
    * minute of the years 1970 to 2199 is reserved for the runs of schedules. With seconds, as in
    * `poll-202701010900s15`, it is reserved while that schedule has `everySeconds` or a `dialect`.

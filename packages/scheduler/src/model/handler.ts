@@ -43,7 +43,7 @@ export interface JobContext<Input = unknown> extends WorkContext<Input> {
   readonly group?: string | undefined;
   /**
    * Runs `run` and stores its result. Later attempts get that result without running it.
-   * A result that is too large or not JSON throws a `PermanentError`, and `run` is not repeated. A
+   * A result that is too large or not data throws a `PermanentError`, and `run` is not repeated. A
    * step that returns `snooze(…)` stays unfinished. No step starts once the signal is aborted.
    */
   readonly step: <T>(
@@ -52,8 +52,9 @@ export interface JobContext<Input = unknown> extends WorkContext<Input> {
     options?: StepOptions,
   ) => Promise<Stored<Exclude<Awaited<T>, Snoozed>>>;
   /**
-   * Publishes a JSON value of at most 4 KiB, which `job(id)` returns as `progress`, and throws for
-   * any other. Like the log, it is written at most every 250 ms and when the attempt ends.
+   * Publishes a value, which `job(id)` returns as `progress`. It throws for more than 4 KiB, and
+   * skips a value that is not data, such as `NaN`, with a warning. Like the log, it is written at
+   * most every 250 ms and when the attempt ends.
    */
   readonly progress: AnyValueSink;
   /** Appends a line to the Job's log, which `job(id)` returns as `logs` and `droppedLogs`. */
@@ -104,7 +105,7 @@ export interface Snoozed {
 
 /**
  * Wraps each attempt. `next` runs the rest, and resolves to the handler's result. If it throws, the
- * attempt fails, and any return value but `undefined` replaces the result of a definition.
+ * attempt fails, and any return value but `undefined` replaces the result.
  */
 export type Middleware = (context: JobContext, next: () => Promise<unknown>) => unknown;
 
@@ -133,14 +134,14 @@ export interface WorkDefinition<Input = unknown, Result = unknown, Given = Input
   /** Checks each value of `progress`, and must be synchronous. Its output is stored. */
   readonly progress?: InputSchema | undefined;
   /**
-   * The messages that the handler can `receive`, by name. `send` checks them, and the
-   * worker again. The handler gets the output.
+   * The messages that the handler can `receive`, by name. `send` checks them, and the worker
+   * again. The handler gets the output.
    */
   readonly messages?: Readonly<Record<string, InputSchema>> | undefined;
   /** Set by `defineWork`. A contract and its copies with a handler share it. */
   readonly "~contract"?: object | undefined;
   /**
-   * Its return value is stored as the Job's result. If that is too large, not JSON or refused by
+   * Its return value is stored as the Job's result. If that is too large, not data or refused by
    * the schema, the Job succeeds with `resultError`, and the worker emits `job.problem`.
    */
   readonly handler: (context: JobContext<Input>) => Result;
@@ -251,7 +252,7 @@ export interface RegisterOptions {
   readonly queues?: Readonly<Record<string, FlowLimits | undefined>> | undefined;
 }
 
-/** Runs one kind of Job. The Job succeeds when the promise resolves; its value is discarded. */
+/** Runs one kind of Job. The Job succeeds when the promise resolves; its value is the result. */
 export type Handler<Input = never> = (context: WorkContext<Input>) => unknown;
 
 /** Wraps each attempt, for traces. `attempt` identifies it when it ends. */

@@ -52,7 +52,7 @@ export function encodeOutcome(value: unknown, options: EncodeOptions): string {
 export const describeRefusal = ({ path, message, help }: Refusal): string =>
   `${path.length === 0 ? "it" : path.join(".").slice(0, 500)} ${message}: ${help}`;
 
-/** The outcome with its value as JSON has it. `decodeValue` makes that the value for a program. */
+/** Parses an outcome. Its value stays encoded until `decodeValue` restores dates and bytes. */
 export const decodeOutcome = (json: string | undefined): Outcome => JSON.parse(json ?? "{}");
 
 /** Why the value could not be stored, without parsing one that was. */

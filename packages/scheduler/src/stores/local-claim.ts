@@ -70,11 +70,11 @@ export interface QueueTransaction extends PickTransaction, Pick<FlowTransaction,
   endTurns(ends: readonly TurnEnd[], isOrdered: boolean): Promise<void>;
   /**
    * When a blocked group or a Job of these handlers is next due, and whether any group waits. With
-   * `isInLine`, only the oldest of the Jobs without a group counts.
+   * `ordersUngrouped`, only the oldest of the Jobs without a group counts.
    */
   outlook(
     works: readonly string[],
-    isInLine: boolean,
+    ordersUngrouped: boolean,
   ): Promise<{ nextAt: Instant; hasGroups: boolean }>;
 }
 
@@ -178,9 +178,9 @@ async function claimQueue(claim: Claim, queue: QueueClaim, quota: number): Promi
     return { hasMore: true, isFull, isRateLimited: rate.count === 0, nextAt: rate.until };
   }
 
-  const isInLine = found.isOrdered && found.state.hasUngroupedJobs;
-  const { nextAt, hasGroups } = await queue.tx.outlook(found.works, isInLine);
-  const mayHaveBlockedJobs = hasGroups || isInLine || found.state.hasDebouncedJobs;
+  const ordersUngrouped = found.isOrdered && found.state.hasUngroupedJobs;
+  const { nextAt, hasGroups } = await queue.tx.outlook(found.works, ordersUngrouped);
+  const mayHaveBlockedJobs = hasGroups || ordersUngrouped || found.state.hasDebouncedJobs;
   return { hasLeftRoom: queue.leftFor.size > 0, mayHaveBlockedJobs, nextAt };
 }
 

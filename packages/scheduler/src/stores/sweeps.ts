@@ -35,7 +35,7 @@ export interface SweepPage {
 }
 
 export interface SweepPosition {
-  /** What is being swept: the Jobs of one status, or `history`. See also jobs/keep-days.ts. */
+  /** The status of the swept Jobs, `history`, or a shared period of `keepDays`. */
   readonly subject: string;
   readonly startedAt: Instant;
   /** Everything that was created up to this time has been examined. */

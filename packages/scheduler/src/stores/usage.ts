@@ -64,8 +64,8 @@ export async function readUsage(
     handler: { ...whole, running: sumOf([...(all ?? [])], ([, count]) => count) },
     async groups(keys) {
       const usages = await read(keys, rateLimit?.perGroup === true);
-      const isInLine = limits.ordered && keys.includes(NO_GROUP);
-      const leases = isInLine ? (all ?? (await tx.countLeases(work))) : undefined;
+      const ordersUngrouped = limits.ordered && keys.includes(NO_GROUP);
+      const leases = ordersUngrouped ? (all ?? (await tx.countLeases(work))) : undefined;
       const ungrouped = leases && { running: leases.get(NO_GROUP) ?? 0 };
       return usages.map((usage, i) => (keys[i] === NO_GROUP ? ungrouped : usage));
     },

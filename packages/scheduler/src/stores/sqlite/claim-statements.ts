@@ -188,7 +188,7 @@ export const CLAIM = {
     union all select (select due_at ${inLane("fifo")} and ${IS_UNRESERVED} order by due_at limit 1)
     union all select min(${FREE_AT}) ${sorted(WORKS, "''")} and ${IS_FIRST_OF_KEY}`),
 
-  outlookInLine: outlook(`select ${FREE_AT} ${UNGROUPED_HEAD} and ${IS_FIRST_OF_KEY}`),
+  orderedOutlook: outlook(`select ${FREE_AT} ${UNGROUPED_HEAD} and ${IS_FIRST_OF_KEY}`),
 
   /** The next $3 groups with due Jobs after the handler $1 and group $2. $4 is now. */
   nextGroups: `with recursive found(address, n) as (

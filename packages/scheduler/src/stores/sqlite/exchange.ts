@@ -196,8 +196,11 @@ function pickOperations(
         if (end.readyAt !== 0) await send(ofGroups(isOrdered).blockTurn, named(end));
       }
     },
-    async outlook(works, isInLine) {
-      const rows = await send(isInLine ? CLAIM.outlookInLine : CLAIM.outlook, named({ works }));
+    async outlook(works, ordersUngrouped) {
+      const rows = await send(
+        ordersUngrouped ? CLAIM.orderedOutlook : CLAIM.outlook,
+        named({ works }),
+      );
       return { nextAt: firstInstant(rows) ?? Infinity, hasGroups: Boolean(rows[0]?.has_turns) };
     },
   } satisfies Partial<QueueTransaction>;

@@ -19,14 +19,14 @@ export function sharingHazard(driver: SqliteDriver, path: string): SharingHazard
   return hazardOf(String(row?.name), fileSystemOf(path));
 }
 
-/** The same for a version of SQLite, and the type of a file system as `statfs` reports it. */
+/** The hazard of a SQLite version, or of a file system with this `statfs` type. */
 export function hazardOf(version: string, fileSystem: number): SharingHazard | undefined {
   if (hasWalResetBug(version)) {
     return {
       reason: `SQLite ${version} has the WAL-reset bug, which can corrupt a shared database`,
       help:
-        "give every process SQLite 3.51.3 or later, as in Node.js 22.22.3 or 24.15, " +
-        "better-sqlite3 12.8 or @photostructure/sqlite",
+        "give every process SQLite 3.51.3 or later: use Node.js 22.22.3 or 24.15, " +
+        "or pass better-sqlite3 12.8 or @photostructure/sqlite as the store's driver",
     };
   }
   if (!NETWORK_TYPES.includes(fileSystem)) return undefined;

@@ -52,7 +52,7 @@ it.each([
   ["orderedTurns", "debounced ordered"],
   ["members", "queue"],
   ["ungroupedHead", "debounced leases queue ungrouped"],
-  ["outlookInLine", "debounced leases queue ungrouped"],
+  ["orderedOutlook", "debounced leases queue ungrouped"],
   ["leaveFifo", "queue"],
   ["stalledGroups", "ordered queue ungrouped"],
   ["handler", "debounced queue sorted"],
