@@ -240,9 +240,8 @@ function sharing(make: MakeStore): void {
   );
 
   it("a worker without it deletes nothing that a process which only enqueues keeps", async () => {
-    const work = { w() {} };
-    const { scheduler: worker, connect, clock } = worldOf(make, work);
-    const web = connect(work, { keepDays: { jobs: 30 } });
+    const { scheduler: worker, connect, clock } = worldOf(make, { w() {} });
+    const web = connect({}, { keepDays: { jobs: 30 } }) as typeof worker;
     // The later rounds are beyond the period that the first call has stored.
     for (const id of ["a", "b", "c"]) {
       await web.enqueue({ work: "w", id });
