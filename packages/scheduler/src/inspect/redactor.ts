@@ -7,7 +7,9 @@ import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/record
 import type { Scrub } from "../model/values.ts";
 import type { Redactor } from "../runtime/context.ts";
 import { loadableBatches } from "../stores/batches.ts";
+import { isLargeEntry } from "../stores/job-data.ts";
 import type { InternalStore } from "../stores/store.ts";
+import { beginningOf, largeStepReader } from "./large-steps.ts";
 import { type Mask, maskFactory, secretFinder } from "./mask.ts";
 
 type JsonColumns = Pick<JobRecord, "spec" | "result" | "history">;
@@ -22,11 +24,12 @@ interface Prepared {
 export function createRedactor(fields: readonly string[], store: InternalStore): Redactor {
   const maskFor = maskFactory(fields);
   const secretsIn = secretFinder(fields);
+  const largeSecretsOf = largeStepReader(store, secretsIn);
   const prepared = new WeakMap<JobRecord, Prepared>();
   const maskOf = (record: JobRecord): Mask =>
     maskFor(dataOf(record), prepared.get(record)?.secrets);
   const prepare = async (records: readonly JobRecord[], isWhole: boolean): Promise<void> => {
-    const secretsOf = await readSecrets(store, secretsIn, { records, isWhole });
+    const secretsOf = await readSecrets(store, { secretsIn, largeSecretsOf }, { records, isWhole });
     // The memory store gives the same record to concurrent requests.
     for (const record of records.filter((job) => isWhole || !prepared.get(job)?.isWhole))
       prepared.set(record, { secrets: secretsOf(record), isWhole });
@@ -63,6 +66,10 @@ export function createRedactor(fields: readonly string[], store: InternalStore):
       const mask = maskOf(record);
       return entries.map((entry) => {
         const stored = JSON.parse(entry.value);
+        if (entry.kind === "step" && isLargeEntry(entry)) {
+          const value = JSON.stringify({ value: mask(beginningOf(stored.value)) });
+          return { ...entry, name: mask(entry.name) as string, value };
+        }
         for (const line of stored.lines ?? []) line.text = mask(line.text);
         const tasks = maskTasks(stored.tasks, mask);
         const value = JSON.stringify({ ...stored, tasks, value: mask(stored.value) });
@@ -113,20 +120,29 @@ interface Holder {
   readonly quoted: readonly JobKey[];
 }
 
+interface Finders {
+  readonly secretsIn: ReturnType<typeof secretFinder>;
+  readonly largeSecretsOf: ReturnType<typeof largeStepReader>;
+}
+
 /** How many Jobs are in memory at a time. */
 const BATCH = 500;
 
 /** Reads the Jobs one generation at a time, so that the statements do not grow with a list. */
 async function readSecrets(
   store: InternalStore,
-  secretsIn: (value: unknown) => readonly string[],
+  { secretsIn, largeSecretsOf }: Finders,
   { records, isWhole }: { readonly records: readonly JobRecord[]; readonly isWhole: boolean },
 ): Promise<(job: JobKey) => readonly string[]> {
   const holders = new Map<string, Holder>();
   const read = async (jobs: readonly JobRecord[], isShown: boolean): Promise<JobKey[]> => {
     if (jobs.length === 0) return [];
     const values = groupBy(await store.jobData.values(jobs), keyText);
-    const valuesOf = (job: JobKey) => values.get(keyText(job))?.map(({ value }) => value) ?? [];
+    const valuesOf = (job: JobKey) =>
+      values.get(keyText(job))?.flatMap(({ value }) => value ?? []) ?? [];
+    const inLargeSteps = new Map<JobRecord, readonly string[]>();
+    for (const job of jobs)
+      inLargeSteps.set(job, await largeSecretsOf(job, values.get(keyText(job)) ?? []));
     const parents = jobs.filter(
       (job) =>
         valuesOf(job).some((value) => value.startsWith('{"value":{"call":')) &&
@@ -136,7 +152,7 @@ async function readSecrets(
     const children = groupBy(failed, ({ namespace, parentId: id }) => keyText({ namespace, id }));
     return jobs.flatMap((job) => {
       const own = valuesOf(job).map((json) => JSON.parse(json).value);
-      const secrets = secretsIn([...dataOf(job), ...own]);
+      const secrets = secretsIn([...dataOf(job), ...own]).concat(inLargeSteps.get(job) ?? []);
       const quoted = [...namedJobs(job), ...(children.get(keyText(job)) ?? [])];
       holders.set(keyText(job), { secrets, quoted });
       return quoted;

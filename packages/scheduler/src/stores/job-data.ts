@@ -18,6 +18,16 @@ export interface JobDataEntry {
   readonly at: Instant;
 }
 
+/** An entry with more bytes is too large to read for each Job of a list, or to show whole. */
+export const LARGE_ENTRY_BYTES = 128 * 1024;
+
+export const isLargeEntry = ({ value }: JobDataEntry): boolean =>
+  Buffer.byteLength(value) > LARGE_ENTRY_BYTES;
+
+export interface ListedValue extends JobKey, Pick<JobDataEntry, "at"> {
+  readonly value: string | null;
+}
+
 /** A line of a Job's log, as it is stored. */
 export interface StoredLine {
   readonly at: Instant;
@@ -71,8 +81,8 @@ export interface JobDataStore {
   read(job: JobRecord, kind?: JobDataEntry["kind"]): Promise<readonly JobDataEntry[]>;
   /** The progress of many Jobs, by `keyText`. Jobs without any are omitted. */
   progress(jobs: readonly JobRecord[]): Promise<ReadonlyMap<string, string>>;
-  /** The steps and progress of many Jobs. */
-  values(jobs: readonly JobKey[]): Promise<readonly (JobKey & Pick<JobDataEntry, "value">)[]>;
+  /** The steps and progress of many Jobs. The value of a large entry is null. */
+  values(jobs: readonly JobKey[]): Promise<readonly ListedValue[]>;
   /** The children of many Jobs that have failed or were cancelled. */
   failedChildren(jobs: readonly JobKey[]): Promise<readonly (JobKey & { parentId: string })[]>;
   /**

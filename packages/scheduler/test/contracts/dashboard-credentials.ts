@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import type { HandlerContext } from "../../src/index.ts";
 import { type MakeStore, serviceOn } from "../support/dashboard.ts";
 import { databaseOf } from "../support/internal-stores.ts";
@@ -145,6 +145,37 @@ export function dashboardCredentialsContract(name: string, make: MakeStore): voi
       await scheduler.runDue();
       expect((await get("jobs/p")).message).toContain("refused [redacted]");
     });
+
+    it("reads a large step once for all lists, and shows its beginning", async () => {
+      const rows = Array.from({ length: 10_000 }, (_, id) => ({ id, password: `s3cret-${id}` }));
+      const work = {
+        async load({ step, attempt }: HandlerContext) {
+          await step("list", () => rows);
+          if (attempt === 1) throw new Error("refused s3cret-9999");
+          await step("page", () => ({ html: "x".repeat(200_000), token: "s3cond" }));
+          throw new Error("refused s3cond");
+        },
+      };
+      const { scheduler, store, get } = await serviceOn(make, { work });
+      await scheduler.enqueue({ work: "load", id: "p" });
+      await scheduler.runDue();
+      const read = vi.spyOn(store.jobData, "read");
+      const listed = async (query = {}) => (await get("queue/jobs", query, scheduler)).items;
+      for (const query of [{}, { status: "failed" }, { search: "refused" }])
+        expect((await listed(query))[0].message).toContain("refused [redacted]");
+      expect(await listed({ search: "s3cret-9999" })).toEqual([]);
+      expect(read.mock.calls.filter(([, kind]) => kind === "step")).toHaveLength(1);
+
+      await scheduler.retry("p");
+      await scheduler.runDue();
+      const page = await get("queue/jobs/p", {}, scheduler);
+      expect(JSON.stringify([page, await listed()])).not.toContain("s3c");
+      const [list, html] = page.steps;
+      expect(list.result[0]).toEqual({ id: 0, password: "[redacted]" });
+      expect(list.result.at(-1)).toBe(`… ${rows.length - list.result.length + 1} more`);
+      expect(html.result).toEqual({ html: "… 200000 characters", token: "[redacted]" });
+      expect((await scheduler.job("p"))?.steps?.[0]?.result).toEqual(rows);
+    }, 60_000);
 
     it("searches equally far for a hidden value, a wrong guess and a visible value", async () => {
       const { store, enqueue, get, clock } = await serviceOn(make);

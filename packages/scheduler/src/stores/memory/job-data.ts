@@ -3,7 +3,7 @@ import { isBlocked } from "../../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import { hasFailed } from "../child-summaries.ts";
 import type { Edge, EdgeState, JobDataEntry, JobDataStore } from "../job-data.ts";
-import { statusAfterRemoval } from "../job-data.ts";
+import { isLargeEntry, statusAfterRemoval } from "../job-data.ts";
 import { entryOfDeleted, parentKeyOf, parentMayRun } from "../needed-outcomes.ts";
 import type { InternalStore } from "../store.ts";
 import type { Tables } from "./tables.ts";
@@ -33,7 +33,10 @@ export function memoryJobData(tables: Tables, saveJobs: InternalStore["saveJobs"
       keys.flatMap(({ namespace, id }) =>
         [...(data.get(keyText({ namespace, id }))?.values() ?? [])]
           .filter(({ kind }) => kind === "step" || kind === "progress")
-          .map(({ value }) => ({ namespace, id, value })),
+          .map((entry) => {
+            const value = isLargeEntry(entry) ? null : entry.value;
+            return { namespace, id, at: entry.at, value };
+          }),
       ),
     failedChildren: async (keys) =>
       keys.flatMap((parent) =>

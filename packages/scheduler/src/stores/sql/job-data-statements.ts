@@ -1,6 +1,6 @@
 import type { JobRecord } from "../../model/records.ts";
 import type { Columns } from "../database.ts";
-import type { JobDataEntry } from "../job-data.ts";
+import { type JobDataEntry, LARGE_ENTRY_BYTES } from "../job-data.ts";
 import { parentMayRunSql } from "../needed-outcomes.ts";
 import { INDEX_ORDER } from "./builder.ts";
 import type { SqlDialect } from "./dialect.ts";
@@ -77,7 +77,8 @@ export function jobDataStatements(dialect: SqlDialect) {
         and kind not in ('outcome', 'message', 'dependent')
       order by ${seq}`,
 
-    values: `select d.namespace, d.id, d.value
+    values: `select d.namespace, d.id, d.at,
+        case when octet_length(d.value) <= ${LARGE_ENTRY_BYTES} then d.value end as value
       from ${rows(JOB_KEY)} i
       join ${data} d on d.namespace = i."namespace" and d.id = i."id"
       where d.kind in ('step', 'progress')`,
