@@ -2,6 +2,7 @@
 // imports it bundles a copy, so nothing here may keep state or throw this package's error classes.
 
 export { awaitsFirstStart, rescheduleJob } from "./lifecycle/reschedule.ts";
+export { firstStartsOf } from "./model/job.ts";
 export { backoffLimitOf } from "./model/spec.ts";
 export { fitText, MAX_MESSAGE_BYTES, wholeMs } from "./parse/bounds.ts";
 export {

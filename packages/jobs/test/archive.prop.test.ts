@@ -48,7 +48,7 @@ it("a Job with archived tasks goes on as it would with all of them", () => {
       expect({ ...job, taskIds: whole.job.taskIds }).toEqual(whole.job);
       expect([...archive, ...short.tasks]).toEqual(whole.tasks);
       const started = archive.flatMap(({ startedAt }) => startedAt ?? []);
-      const firstStartedAt = started[0];
+      const [firstStartedAt] = archive.flatMap((one) => one.firstStartedAt ?? one.startedAt ?? []);
       expect(archived).toEqual({ count: archive.length, started: started.length, firstStartedAt });
     }),
   );

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import {
+  archiveTasks,
   assignableAt,
   createJob,
   currentTask,
@@ -51,6 +52,17 @@ it("a snooze escapes neither a cancellation nor a deadline, and a repeat changes
   expect(send(send(state, { type: "cancelRequested" }), snoozed).job.status).toBe("cancelled");
   expect(send(send(state, { type: "timeReached", at: 1_000 }), snoozed).job.status).toBe("failed");
   expect(send(send(state, snoozed), { ...snoozed, until: 1 })).toEqual(send(state, snoozed));
+});
+
+it("a task keeps its first start through snoozes and archiving, but not its deadline", () => {
+  let state = running({ backoffLimit: 5, attemptDeadlineSeconds: 1 });
+  for (const at of [10_000, 20_000]) state = send(send(state, snoozed), { status: "running", at });
+  expect(currentTask(state)).toMatchObject({ firstStartedAt: 0, startedAt: 20_000 });
+  expect(transitionJob(state, { type: "timeReached", at: 20_999 }).wake?.at).toBe(21_000);
+  for (let i = 0; i < 3; i += 1)
+    state = send(send(state, { status: "failed", at: 20_000 }), { status: "running", at: 20_000 });
+  const { archived } = archiveTasks(state, 3).state.job;
+  expect(archived).toEqual({ count: 1, started: 1, firstStartedAt: 0 });
 });
 
 it.each([

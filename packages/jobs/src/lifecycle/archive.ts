@@ -3,6 +3,7 @@ import {
   type ArchivedTasks,
   checkState,
   checkTask,
+  firstStartsOf,
   type JobState,
   type Task,
 } from "../model/job.ts";
@@ -30,7 +31,7 @@ export function archiveTasks<S extends JobPolicy>(
   tasks.forEach(checkTask);
   const before = state.job.archived;
   const started = tasks.filter(({ startedAt }) => startedAt !== undefined);
-  const firstStartedAt = before?.firstStartedAt ?? started[0]?.startedAt;
+  const firstStartedAt = before?.firstStartedAt ?? firstStartsOf(tasks)[0];
   const archived: ArchivedTasks = {
     count: (before?.count ?? 0) + tasks.length,
     started: (before?.started ?? 0) + started.length,

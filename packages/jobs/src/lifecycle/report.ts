@@ -3,6 +3,7 @@ import type { SnoozeEvent, TaskBeginning, TaskEnding, TaskReport } from "../mode
 import {
   copyJob,
   copyLiveTask,
+  firstStartsOf,
   hasJobEnded,
   type JobState,
   type JobWaitFor,
@@ -55,10 +56,12 @@ export function snooze<S extends JobPolicy>(
   if (actualStatus === "pending") return ignored(state, "notForward");
   // A task that was asked to stop cannot escape its cancellation or deadline.
   if (desiredStatus === "removed") return applyReport(state, { status: "removed" }, at, nextTaskId);
+  const [firstStartedAt] = firstStartsOf([lastTask(state)]);
   const task = {
     ...newTask({ id, jobId, restartCount, now: at, notBefore: fitWaitEnd(until, at) }),
     createdAt,
     snoozedAt: at,
+    ...(firstStartedAt !== undefined && { firstStartedAt }),
   };
   const job = copyJob(state.job);
   job.status = "pending";

@@ -107,7 +107,7 @@ export interface ArchivedTasks {
   readonly count: number;
   /** How many of the archived tasks had started. */
   readonly started: number;
-  /** The earliest `startedAt` among the archived tasks. */
+  /** The earliest start among the archived tasks. */
   readonly firstStartedAt?: Instant;
 }
 
@@ -132,6 +132,9 @@ export interface Task {
   readonly snoozedAt?: Instant;
   readonly createdAt: Instant;
   readonly updatedAt: Instant;
+  /** Set by a snooze, which clears `startedAt`: when the task started for the first time. */
+  readonly firstStartedAt?: Instant;
+  /** When the task started, or resumed after its last snooze. Its deadline counts from here. */
   readonly startedAt?: Instant;
   readonly finishedAt?: Instant;
 }
@@ -165,6 +168,11 @@ export function hasTaskEnded(status: TaskStatus): boolean {
 
 export function lastTask({ tasks }: JobState<JobPolicy>): Task {
   return tasks[tasks.length - 1] as Task;
+}
+
+/** When each of these tasks first started, leaving out those that never did. */
+export function firstStartsOf(tasks: readonly Task[]): readonly Instant[] {
+  return tasks.flatMap((task) => task.firstStartedAt ?? task.startedAt ?? []);
 }
 
 /**
@@ -210,12 +218,14 @@ export function checkTask(task: Task): void {
     updatedAt,
     notBefore = 0,
     startedAt = 0,
+    firstStartedAt = 0,
     snoozedAt = 0,
   } = checkObject(task, "state.tasks[]");
   checkTime(createdAt, "task.createdAt");
   checkTime(updatedAt, "task.updatedAt");
   checkTime(notBefore, "task.notBefore");
   checkTime(startedAt, "task.startedAt");
+  checkTime(firstStartedAt, "task.firstStartedAt");
   checkTime(snoozedAt, "task.snoozedAt");
 }
 
@@ -263,6 +273,7 @@ export function copyLiveTask(task: Task): Mutable<Task> {
   if (task.snoozedAt !== undefined) copy.snoozedAt = task.snoozedAt;
   if (task.nodeId !== undefined) copy.nodeId = task.nodeId;
   if (task.containerId !== undefined) copy.containerId = task.containerId;
+  if (task.firstStartedAt !== undefined) copy.firstStartedAt = task.firstStartedAt;
   if (task.startedAt !== undefined) copy.startedAt = task.startedAt;
   return copy;
 }

@@ -108,6 +108,7 @@ function shapeOfTask(): Check {
       // Not `instant`, because a long delay can end after the year 9999.
       notBefore: wholeNumber(-Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
       snoozedAt: instant,
+      firstStartedAt: instant,
       startedAt: instant,
       finishedAt: instant,
     },

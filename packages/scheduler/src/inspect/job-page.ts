@@ -196,7 +196,7 @@ function attemptOf(state: WorkState, task: WorkState["tasks"][number], id: strin
     exitCode,
     message: task.message,
     node: nodeId,
-    startedAt: isoIfKnown(startedAt),
+    startedAt: startedAt === undefined ? undefined : isoText(task.firstStartedAt ?? startedAt),
     endedAt: isoIfKnown(finishedAt),
     failure: task.failureReason && explainCause(task.failureReason, state),
   };

@@ -8,6 +8,7 @@ import {
 } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { failureReasonOf, type JobStatus } from "@mesh/jobs";
+import { firstStartsOf } from "@mesh/jobs/internal";
 import { decodeValue } from "../model/encoder.ts";
 import { decodeInput } from "../model/input.ts";
 import { factsOf, parentOf, readJob, startsOf, type WorkState } from "../model/job-state.ts";
@@ -183,7 +184,7 @@ export interface JobDetails {
   readonly createdAt: Date;
   /** From when a pending Job may start. Absent while it waits only for other Jobs to end. */
   readonly dueAt?: Date | undefined;
-  /** When the last attempt began. */
+  /** When the last attempt began. A wait or a snooze does not change it. */
   readonly startedAt?: Date | undefined;
   readonly endedAt?: Date | undefined;
   /** The message of the last finished attempt, such as its error. */
@@ -266,7 +267,7 @@ export function summaryOf(record: JobRecord): Summary {
       explanation: [reason, message].filter(Boolean).join(": ") || whyEnded(state, ended),
       silentTaskId: message === undefined ? ended.at(-1)?.id : undefined,
       firstStartedAt: starts.firstAt,
-      lastStartedAt: tasks.findLast(({ startedAt }) => startedAt !== undefined)?.startedAt,
+      lastStartedAt: firstStartsOf(tasks).at(-1),
       endedAt: job.completedAt,
     };
   } catch (error) {

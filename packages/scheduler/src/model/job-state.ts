@@ -12,7 +12,12 @@ import type {
 } from "@mesh/jobs";
 import { currentTask, parseJobState, transitionJob } from "@mesh/jobs";
 import type { DependencyFailurePolicy } from "@mesh/jobs/internal";
-import { deadlineWithoutDelay, type Refusals, type StartTimes } from "@mesh/jobs/internal";
+import {
+  deadlineWithoutDelay,
+  firstStartsOf,
+  type Refusals,
+  type StartTimes,
+} from "@mesh/jobs/internal";
 import type { TypeMarks } from "./encoder.ts";
 import { flowColumns, NO_GROUP } from "./flow-keys.ts";
 import type { FlowColumns, JobRecord } from "./records.ts";
@@ -305,7 +310,7 @@ export function startsOf({ job: { archived }, tasks }: WorkState): {
   const started = tasks.filter(({ startedAt }) => startedAt !== undefined);
   return {
     count: (archived?.started ?? 0) + started.length,
-    firstAt: archived?.firstStartedAt ?? started[0]?.startedAt,
+    firstAt: archived?.firstStartedAt ?? firstStartsOf(tasks)[0],
   };
 }
 

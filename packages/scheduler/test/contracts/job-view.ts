@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect, it, onTestFinished } from "vitest";
-import { createScheduler, type WorkContext } from "../../src/index.ts";
+import { createScheduler, type HandlerContext, type WorkContext } from "../../src/index.ts";
 import { summaryOf } from "../../src/inspect/views.ts";
 import { factsOf, readJob } from "../../src/model/job-state.ts";
 import type { SqlDatabase } from "../../src/stores/sql/dialect.ts";
@@ -140,6 +140,47 @@ export function jobViewContract(
       started_at: null,
       lease_expires_at: null,
     });
+  });
+
+  it("a Job's start is its first start, however often it waits", async () => {
+    let now = NOW;
+    const store = (await create("empty")).store(() => now);
+    const seen: unknown[] = [];
+    const look = async (): Promise<void> => {
+      const { run, table } = databaseOf(store) as SqlDatabase;
+      const [row] = await run(`select started_at, attempts from ${table("job_view")}`, []);
+      const { startedAt } = (await scheduler.job("a")) ?? {};
+      const since = (at: unknown): number => (new Date(at as Date).getTime() - NOW) / 1000;
+      seen.push([since(row?.started_at), since(startedAt), row?.attempts]);
+    };
+    const waits = async ({ step, attempt }: HandlerContext): Promise<void> => {
+      await step("first", () => {}, { delaySeconds: 60 });
+      await step("second", look, { delaySeconds: 60 });
+      if (attempt === 1) throw new Error("try again");
+      await step("third", () => {}, { delaySeconds: 60 });
+    };
+    const scheduler = createScheduler({ store, work: { waits }, onEvent: () => undefined });
+    onTestFinished(() => scheduler.stop());
+    await scheduler.enqueue({
+      work: "waits",
+      id: "a",
+      backoffLimit: 1,
+      attemptDeadlineSeconds: 30,
+    });
+    for (let minute = 0; minute < 4; minute += 1) {
+      now = NOW + minute * 60_000;
+      await scheduler.runDue();
+      await look();
+    }
+    // Each row has the view's start, the start of the last attempt, and the number of attempts.
+    expect(seen).toEqual([
+      [0, 0, 0],
+      [0, 0, 0],
+      [0, 0, 1],
+      [0, 120, 1],
+      [0, 120, 2],
+    ]);
+    expect((await scheduler.job("a"))?.status).toBe("succeeded");
   });
 
   it("the manual describes every column, and its queries run", async () => {

@@ -26,6 +26,7 @@ import { upkeep } from "./migrations/015-upkeep.ts";
 import { DROP_KEEP_CHILD, lockOut } from "./migrations/016-lock-out.ts";
 import { runTurns } from "./migrations/017-run-turns.ts";
 import { orderAndPatches } from "./migrations/018-order-and-patches.ts";
+import { firstStart } from "./migrations/019-first-start.ts";
 import type { CompatibleMigration } from "./migrations/compatible.ts";
 import { usedByOlderProcess } from "./older-processes.ts";
 import { query, type SqliteDatabase } from "./statement.ts";
@@ -52,6 +53,7 @@ const MIGRATIONS: readonly Migration[] = [
   lockOut,
   runTurns,
   orderAndPatches,
+  firstStart,
 ];
 
 /** The migrations that record no step. They run before `lockOut`, as a part of its step. */

@@ -55,7 +55,7 @@ export const turns = (schema: string): PostgresMigration => ({
  * Replaces `job_view` of migration 4 with a version that also counts the attempts which were
  * archived out of a Job's history.
  */
-function replaceJobView(schema: string): string {
+export function replaceJobView(schema: string): string {
   const archived = (field: string): string => `(parsed.history #>> '{job,archived,${field}}')`;
   const firstStart = "jsonb_path_query_first(";
   return createJobView(schema)

@@ -21,6 +21,7 @@ import { requestLookups } from "./019-request-lookups.ts";
 import { fence } from "./020-fence.ts";
 import { runTurns } from "./021-run-turns.ts";
 import { orderAndPatches } from "./022-order-and-patches.ts";
+import { firstStart } from "./023-first-start.ts";
 import { revokeDefault } from "./call-privileges.ts";
 import type { WithLargeTable } from "./deferred.ts";
 import { FUNCTIONS, PUBLIC_CALLS, routines, TRIGGER_TABLES } from "./routines.ts";
@@ -72,6 +73,7 @@ const MIGRATIONS = [
   fence,
   runTurns,
   orderAndPatches,
+  firstStart,
 ];
 
 /**

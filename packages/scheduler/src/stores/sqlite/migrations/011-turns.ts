@@ -21,7 +21,7 @@ const archived = (field: string): string => `json_extract(j.history, '$.job.arch
 const FIRST_START = "(select min(json_extract";
 
 /** The view of migration 4, which also counts the attempts that were moved out of the history. */
-const JOB_VIEW = CREATE_JOB_VIEW.replace(
+export const JOB_VIEW = CREATE_JOB_VIEW.replace(
   " as attempts",
   ` + coalesce(${archived("started")}, 0) as attempts`,
 ).replace(FIRST_START, `${archived("firstStartedAt")}, ${FIRST_START}`);
