@@ -2,7 +2,16 @@
 // which SQL can read, beside the paths of the parts that JSON has no type for.
 
 import { isPlainMap, setOwn } from "@mesh/input";
-import { asLost, helpFor, lostTypeOf, tagOf } from "./lost-values.ts";
+import { withoutCredentials } from "./credentials.ts";
+import {
+  asLost,
+  failureOf,
+  gettersOf,
+  helpFor,
+  lostTypeOf,
+  tagOf,
+  typeOfLost,
+} from "./lost-values.ts";
 import { headlineOf } from "./thrown.ts";
 
 export type Path = readonly (string | number)[];
@@ -88,6 +97,8 @@ function copyOf(given: unknown, walk: Walk): unknown {
 
 function copyObject(value: object, walk: Walk): unknown {
   if (Array.isArray(value)) return copyList(value, walk);
+  const wasLost = typeOfLost(value);
+  if (wasLost !== undefined) return copyLost(value, wasLost, walk);
   if (isPlainMap(value)) {
     // A symbol key of a plain object may be data, such as a query's operator.
     const isData = (key: symbol): boolean =>
@@ -104,11 +115,21 @@ function copyObject(value: object, walk: Walk): unknown {
   }
   if (["String", "Number", "Boolean"].includes(tag)) return copyOf(value.valueOf(), walk);
   const lost = lostTypeOf(value);
-  if (lost !== undefined) {
-    if (!walk.allowsLosses || ["Map", "Set", "Observable"].includes(lost)) refuseType(walk, lost);
-    mark(walk, lost);
-  }
-  return copyFields(value, walk);
+  if (lost !== undefined) return copyLost(value, lost, walk);
+  const copy = copyFields(value, walk);
+  // A getter is not run, because it may compute or load anything. Reading it from the copy throws.
+  for (const name of gettersOf(value)) if (!Object.hasOwn(value, name)) mark(walk, "getter", name);
+  return copy;
+}
+
+function copyLost(value: object, type: string, walk: Walk): object {
+  if (!walk.allowsLosses || ["Map", "Set", "Observable"].includes(type)) refuseType(walk, type);
+  mark(walk, type);
+  if (type !== "Error") return copyFields(value, walk);
+  // An error, as in the result of `Promise.allSettled`, loses only its class and its stack.
+  const { name, message, cause } = value as Error;
+  const fields = { name, message: withoutCredentials(`${message}`), cause, ...value };
+  return copyFields(Object.setPrototypeOf(fields, Error.prototype), walk);
 }
 
 function copyDate(date: Date, walk: Walk): string {
@@ -119,7 +140,9 @@ function copyDate(date: Date, walk: Walk): string {
 
 /** A function inside an instance is left out like its methods, as in the result of a pg query. */
 function copyFunction(walk: Walk): object | undefined {
-  if (walk.ancestors.some((outer) => !Array.isArray(outer) && !isPlainMap(outer))) return undefined;
+  const isInstance = (outer: object): boolean =>
+    !Array.isArray(outer) && (typeOfLost(outer) !== undefined || !isPlainMap(outer));
+  if (walk.ancestors.some(isInstance)) return undefined;
   if (!walk.allowsLosses) refuseType(walk, "function");
   mark(walk, "function");
   return {};
@@ -172,8 +195,8 @@ const hasOwnJson = (value: unknown): value is { toJSON(key: string): unknown } =
   !ArrayBuffer.isView(value) &&
   tagOf(value) !== "Date";
 
-function mark(walk: Walk, type: string): void {
-  const path = [...walk.path];
+function mark(walk: Walk, type: string, ...field: Path): void {
+  const path = [...walk.path, ...field];
   // Paths repeat their keys. They count a little, so that long keys cannot multiply the size.
   spend(walk, path.join().length / 8);
   if (type === "Date") walk.dates.push(path);
@@ -213,6 +236,11 @@ export function decodeValue(encoded: Partial<Encoded>, subject = "the value"): u
     const last = `${keys.pop()}`;
     const parent = keys.reduce((outer, key) => Object(ownField(outer, key)), root as object);
     const stored = ownField(parent, last);
+    if (type === "getter")
+      Object.defineProperty(parent, last, {
+        get: failureOf({ path, type }, subject),
+        configurable: true,
+      });
     // Redaction may have replaced the part, or an object above it.
     if (stored === undefined) return;
     const decoded = restored(stored, type) ?? asLost(stored, { path, type }, subject);

@@ -51,13 +51,16 @@ it.each([new ArrayBuffer(8), new Headers(), [1].values()])(
   },
 );
 
-it("an error in a step's result keeps its own fields, and its message cannot be read", async () => {
+it("an error in a step's result keeps all but its class", async () => {
+  class Declined extends Error {}
+  const failed = Object.assign(new Declined("no", { cause: new Error("why") }), { code: 5 });
   const { run } = schedulerOf(async ({ step, input }) => {
-    const error = await step("a", () => Object.assign(new Error("no"), { code: 5 }));
-    return Reflect.get(error, `${input}`);
+    const error = await step("a", () => failed);
+    if (input) return error instanceof Declined;
+    return [error instanceof Error, error.code, error.message, Object(error.cause).message];
   });
-  expect((await run("code")).result).toBe(5);
-  expect((await run("message")).message).toContain("JSON cannot hold the Error: use its message");
+  expect((await run()).result).toEqual([true, 5, "no", "why"]);
+  expect((await run(true)).message).toContain("JSON cannot hold the Error");
 });
 
 it("a getter of private fields in a step's result cannot be read", async () => {
@@ -129,4 +132,26 @@ it("an entry that format 8 wrote reads as it did", async () => {
   await scheduler.runDue();
   expect(seen).toEqual([value.at, [2], undefined]);
   expect((await scheduler.job(id))?.message).toContain("the Response at response");
+});
+
+it("a step's URLSearchParams is not silently taken for a plain object", async () => {
+  const { run } = schedulerOf(
+    async ({ step }) => `?${await step("a", () => new URLSearchParams())}`,
+  );
+  expect((await run()).message).toContain("JSON cannot hold the URLSearchParams");
+});
+
+it("a getter of a class is never read as undefined", async () => {
+  class Trial {
+    days = 0;
+    get isExpired() {
+      return this.days === 0;
+    }
+  }
+  const { run } = schedulerOf(async ({ step, input }) => {
+    const { trial } = Object(input ?? (await step("a", () => ({ trial: new Trial() }))));
+    return [{ ...trial }, trial.days, trial.isExpired];
+  });
+  for (const input of [undefined, { trial: new Trial() }])
+    expect((await run(input)).message).toContain("the getter at trial.isExpired");
 });

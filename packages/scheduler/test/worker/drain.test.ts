@@ -111,6 +111,20 @@ describe("a handler with steps is handed over at its next step", () => {
   });
 });
 
+it("a handler that reaches its first step during a drain repeats nothing", async () => {
+  const calls: string[] = [];
+  const w = async ({ step }: HandlerContext) => {
+    calls.push("mail");
+    await sleep(1_000);
+    await step("note", () => calls.push("note"));
+  };
+  const { scheduler, reaches } = await started({ w });
+  await scheduler.enqueue({ work: "w", id: "j" });
+  await reaches("j", "running");
+  await scheduler.stop();
+  expect([calls, (await scheduler.job("j"))?.status]).toEqual([["mail", "note"], "succeeded"]);
+});
+
 it("a Job can be cancelled during a drain", async () => {
   const { scheduler, codes } = await busy();
   const stopped = scheduler.stop({ drainSeconds: 600 });

@@ -146,8 +146,10 @@ async function resultOf(state: CallState, item: PendingCall): Promise<unknown> {
   return ready.run(controlOf(state, item));
 }
 
+/** A handler without a finished step goes on, because a hand-over would repeat all its work. */
 const mustHandOver = ({ handle, loop, phase }: CallState, item: PendingCall): boolean =>
   handle.drain?.hasBegun() === true &&
+  loop.last !== undefined &&
   item.call.kind === "step" &&
   !item.isNested &&
   phase === "running" &&
