@@ -58,6 +58,7 @@ it("of four replicas that start with a shorter retention, only one continues to 
       ...runtime,
       store: intercept(store, { saveJobs }),
       retention: { jobSeconds: 86_400 },
+      ownDays: { succeeded: 1, failed: 1, cancelled: 1 },
     };
     while ((await applyRetention(own)) === clock.now);
   };

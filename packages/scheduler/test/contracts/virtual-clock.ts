@@ -68,7 +68,8 @@ export function virtualClockContract(name: string, make: MakeStore): void {
       ["a TTL after keepDays was lowered", 30, 60, 1, 30],
       ["keepDays that was raised", undefined, 7, 30, 30],
       ["keepDays that was lowered", undefined, 30, 2, 2],
-      ["keepDays that went back to the default", undefined, 30, undefined, 7],
+      ["keepDays that was set to the default", undefined, 30, 7, 7],
+      ["the earlier keepDays, if it is no longer set,", undefined, 30, undefined, 30],
     ])("%s decides when a Job is deleted", async (_, ttlDays, before, after, days) => {
       const { deploy } = await worldOf(make);
       const first = deploy({ jobs: before });
