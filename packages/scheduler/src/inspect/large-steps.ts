@@ -4,6 +4,7 @@
 import { type JobRecord, keyText } from "../model/records.ts";
 import { isLargeEntry, type ListedValue } from "../stores/job-data.ts";
 import type { InternalStore } from "../stores/store.ts";
+import { asField } from "./step-entries.ts";
 
 /** About how much of a large result is shown. */
 const SHOWN_CHARACTERS = 4_000;
@@ -49,7 +50,9 @@ export function largeStepReader(
     const known = cache.get(key);
     if (known !== undefined) return known;
     const steps = (await store.jobData.read(job, "step")).filter(isLargeEntry);
-    const secrets = steps.flatMap(({ value }) => secretsIn(JSON.parse(value).value));
+    const secrets = steps.flatMap(({ name, value }) =>
+      secretsIn(asField(name, JSON.parse(value).value)),
+    );
     if (characters > CACHED_CHARACTERS) {
       cache.clear();
       characters = 0;

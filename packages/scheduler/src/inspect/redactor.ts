@@ -11,6 +11,7 @@ import { isLargeEntry } from "../stores/job-data.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { beginningOf, largeStepReader } from "./large-steps.ts";
 import { type Mask, maskFactory, secretFinder } from "./mask.ts";
+import { asField } from "./step-entries.ts";
 
 type JsonColumns = Pick<JobRecord, "spec" | "result" | "history">;
 
@@ -64,15 +65,21 @@ export function createRedactor(fields: readonly string[], store: InternalStore):
     async entries(record, entries) {
       if (entries.length > 0) await prepare([record], true);
       const mask = maskOf(record);
+      const maskNamed = (name: string, value: unknown): unknown =>
+        Object.values(mask(asField(name, value)) as object)[0];
       return entries.map((entry) => {
         const stored = JSON.parse(entry.value);
         if (entry.kind === "step" && isLargeEntry(entry)) {
-          const value = JSON.stringify({ value: mask(beginningOf(stored.value)) });
+          const value = JSON.stringify({ value: maskNamed(entry.name, beginningOf(stored.value)) });
           return { ...entry, name: mask(entry.name) as string, value };
         }
         for (const line of stored.lines ?? []) line.text = mask(line.text);
         const tasks = maskTasks(stored.tasks, mask);
-        const value = JSON.stringify({ ...stored, tasks, value: mask(stored.value) });
+        const value = JSON.stringify({
+          ...stored,
+          tasks,
+          value: maskNamed(entry.name, stored.value),
+        });
         return { ...entry, name: mask(entry.name) as string, value };
       });
     },
@@ -138,20 +145,20 @@ async function readSecrets(
   const read = async (jobs: readonly JobRecord[], isShown: boolean): Promise<JobKey[]> => {
     if (jobs.length === 0) return [];
     const values = groupBy(await store.jobData.values(jobs), keyText);
-    const valuesOf = (job: JobKey) =>
-      values.get(keyText(job))?.flatMap(({ value }) => value ?? []) ?? [];
+    const valuesOf = (job: JobKey) => values.get(keyText(job)) ?? [];
     const inLargeSteps = new Map<JobRecord, readonly string[]>();
-    for (const job of jobs)
-      inLargeSteps.set(job, await largeSecretsOf(job, values.get(keyText(job)) ?? []));
+    for (const job of jobs) inLargeSteps.set(job, await largeSecretsOf(job, valuesOf(job)));
     const parents = jobs.filter(
       (job) =>
-        valuesOf(job).some((value) => value.startsWith('{"value":{"call":')) &&
+        valuesOf(job).some(({ value }) => value?.startsWith('{"value":{"call":')) &&
         ((isShown && isWhole) || !namesEachChild(job)),
     );
     const failed = parents.length === 0 ? [] : await store.jobData.failedChildren(parents);
     const children = groupBy(failed, ({ namespace, parentId: id }) => keyText({ namespace, id }));
     return jobs.flatMap((job) => {
-      const own = valuesOf(job).map((json) => JSON.parse(json).value);
+      const own = valuesOf(job).map(({ name, value }) =>
+        asField(name, JSON.parse(value ?? "{}").value),
+      );
       const secrets = secretsIn([...dataOf(job), ...own]).concat(inLargeSteps.get(job) ?? []);
       const quoted = [...namedJobs(job), ...(children.get(keyText(job)) ?? [])];
       holders.set(keyText(job), { secrets, quoted });

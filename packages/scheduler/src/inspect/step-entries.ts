@@ -5,6 +5,7 @@ import type { JobWaitFor } from "@mesh/jobs";
 import type { WaitRow } from "@mesh/views";
 import { BOOKKEEPING } from "../handlers/calls/calls.ts";
 import { groupBy } from "../model/collections.ts";
+import { isCredential } from "../model/credentials.ts";
 import { dueAtOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import { LABEL_LENGTH, labelOf } from "../model/stored-names.ts";
@@ -41,6 +42,26 @@ export function callsOf(entries: readonly JobDataEntry[]): readonly StoredCall[]
       if (typeof call !== "string") return { kind: "step", name, label: name, at, result };
       return { kind, name, label, at, result: { call, count, budget } };
     });
+}
+
+/** A step such as `verifyToken` only uses a credential, so its object has ordinary fields. */
+const USES_CREDENTIAL =
+  /^(verify|validate|check|send|reset|change|update|revoke|delete|save|store)/i;
+
+/** An entry's value under its name, so that `step("accessToken")` is masked like that field. */
+export const asField = (name: string, value: unknown): object => ({
+  [fieldNameOf(name, value)]: value,
+});
+
+/** Empty for an entry that is judged only by its content. */
+function fieldNameOf(name: string, value: unknown): string {
+  const { kind, label } = parseName(name);
+  if (value === undefined || kind === "children" || BOOKKEEPING.test(name)) return "";
+  if (typeof value === "object" && USES_CREDENTIAL.test(label)) return "";
+  if (!name.startsWith(" (key ", label.length)) return label;
+  // The label joins the name and the key with a space, and both can have spaces of their own.
+  const names = Array.from(label.matchAll(/ |$/g), ({ index }) => label.slice(0, index));
+  return names.find((one) => isCredential(one, value)) ?? names.at(-2) ?? label;
 }
 
 function parseName(name: string): Pick<StoredCall, "kind" | "label"> {

@@ -24,7 +24,7 @@ export const LARGE_ENTRY_BYTES = 128 * 1024;
 export const isLargeEntry = ({ value }: JobDataEntry): boolean =>
   Buffer.byteLength(value) > LARGE_ENTRY_BYTES;
 
-export interface ListedValue extends JobKey, Pick<JobDataEntry, "at"> {
+export interface ListedValue extends JobKey, Pick<JobDataEntry, "name" | "at"> {
   readonly value: string | null;
 }
 

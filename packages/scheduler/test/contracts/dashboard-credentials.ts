@@ -16,6 +16,15 @@ const ORDINARY = {
   hasPassword: true,
   secretName: "billing",
   key: "reports/17.csv",
+  bypass: "cache",
+  compass: "north",
+  boardingPass: "LH17",
+  boarding_pass: "LH17",
+  cacheKey: "user-17",
+  objectKey: "reports/17.csv",
+  s3Key: "reports/17.csv",
+  foreignKey: "user_id",
+  invite: "http://shop.example:3000?email=ada@example.com",
   link: "https://shop.example:8443/@ada?page=2",
 };
 
@@ -27,6 +36,9 @@ const SHAPES: readonly (readonly [(secret: string) => object, boolean])[] = [
   [(secret) => ({ request: { headers: { Authorization: `Bearer ${secret}` } } }), true],
   [(value) => ({ env: [{ name: "DB_PASS", value }] }), true],
   [(apiKey) => ({ body: JSON.stringify({ apiKey }) }), true],
+  [(secret) => ({ dbPass: secret, smtpPass: `a${secret}`, dbPwd: `b${secret}` }), true],
+  [(secret) => ({ stripeKey: secret, otp: `a${secret}` }), true],
+  [(secret) => ({ billingKey: `sk_live_${secret}`, deployKey: `ghp_${secret}` }), false],
   [(number) => ({ card: { number } }), true],
   [(secret) => ({ database: `postgres://app:${secret}@db/shop` }), false],
   [(secret) => ({ hooks: [`https://shop.example/hook?token=${secret}`] }), false],
@@ -127,6 +139,46 @@ export function dashboardCredentialsContract(name: string, make: MakeStore): voi
           { numRuns: 2, endOnFailure: true },
         ),
     );
+
+    it("judges a step's result and a message by their names", async () => {
+      const handler = async ({ step, receive, children, log }: HandlerContext) => {
+        const values = [
+          await step("accessToken", () => "s3cret-1"),
+          await step("get API key", () => "s3cret-2", { key: "tenant 17" }),
+          await step("credentials", () => ({ id: "s3cret-3", bundle: "x".repeat(200_000) })),
+          await step("resetToken", () => "s3cret-4"),
+          await step("ssn", () => "s3cret-5"),
+          await receive("password", { timeoutSeconds: 60 }),
+          await receive("otp", { timeoutSeconds: 60 }),
+        ];
+        await step("verifyToken", () => ({ user: "ada", jwt: "s3cret-7" }));
+        await step("nextPageToken", () => "page-17");
+        await step("token", () => "ETH", { key: "17" });
+        await step("ssn", () => {}, { key: "none" });
+        await children("tokens", []);
+        log(JSON.stringify(values).replace(/x{9,}/, ""));
+        throw new Error(`refused ${values[0]}`);
+      };
+      const redact = ["ssn", "!token"];
+      const service = await serviceOn(make, { work: { a: { handler } }, redact });
+      const { scheduler, get } = service;
+      await scheduler.enqueue({ work: "a", id: "a" });
+      await scheduler.send("a", "password", "s3cret-6");
+      await scheduler.send("a", "otp", 90_417_263);
+      await scheduler.runDue();
+      const responses = await everyResponse(service, redact);
+      for (const secret of ["s3cret", "90417263"]) expect(placesOf(secret, responses)).toEqual([]);
+      expect((await get("queue/jobs", { search: "s3cret" })).items).toEqual([]);
+      const { steps } = await get("queue/jobs/a");
+      expect(steps.map(({ result }: { result: unknown }) => result)).toEqual([
+        ...Array(7).fill("[redacted]"),
+        { user: "ada", jwt: "[redacted]" },
+        "page-17",
+        "ETH",
+        undefined,
+        expect.objectContaining({ count: 0 }),
+      ]);
+    });
 
     it("masks a child's input in its parent's error after the child has succeeded", async () => {
       const input = { password: "s3cret" };

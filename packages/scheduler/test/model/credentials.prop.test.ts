@@ -35,6 +35,20 @@ const texts = fc.constantFrom<(secret: string) => string>(
   (secret) => `deploy --api-key=${secret}`,
   (secret) => `curl -H "Authorization: Bearer ${secret}"`,
   (secret) => `Authorization: Basic ${secret}`,
+  (secret) => `DB_PASS=${secret} AIRFLOW_PASS=${secret} migrate`,
+  (secret) => `bypass=1,smtpPass=${secret}`,
+  (secret) => `user=app pass=12-${secret}`,
+  (secret) => `STRIPE_KEY=${secret}`,
+  (secret) => `otp=${secret}`,
+  (secret) => `sk_live_${secret}`,
+  (secret) => `BOT_KEY=xoxb-17-${secret}`,
+  (secret) => `https://hooks.slack.com/services/T0/B0/${secret}`,
+  (secret) => `https://discord.com/api/v10/webhooks/17/${secret}?wait=true`,
+  (secret) => `https://api.telegram.org/bot123456:${secret}/sendMessage`,
+  (secret) => `app:${secret}@tcp(db:3306)/shop`,
+  (secret) => `dsn=app:a@b/${secret}:c@unix(/run/mysql.sock)/shop`,
+  (secret) => `postgres://app:17?${secret}@db/shop`,
+  (secret) => `postgres://app:a?b=${secret}@db/shop`,
   (secret) => `the body {"user":"ada","password":"${secret}"}`,
   (secret) => `Invalid \`prisma.user.create()\` invocation:\n{\n  password: "${secret}",\n}`,
 );
@@ -108,9 +122,24 @@ it.each([
   "password: must have 12 characters",
   "Unexpected token: shop_2027",
   "Authorization: required",
+  "http://h:3000?email=ada@example.com",
+  "http://h?at=12:30&email=ada@example.com",
+  "bypass=cache compass=north BOARDING_PASS=LH17 boardingPass=LH17",
+  "pass=12, fail=3",
+  "checks did not pass: build-2027",
+  "CACHE_KEY=user-17 S3_KEY=a.csv idempotencyKey=order-17 foreignKey=user_id",
+  "task_live_report has no ghs_amount",
+  "https://discord.com/api/channels/17/messages",
+  "dial failed: app@tcp(db:3306)/shop",
 ])("%s stays as it is, with its fields", (message) => {
   const error = Object.assign(new Error(message), { orderId: "order-17", attempt: 2 });
   expect(errorFrom(messageOf(error))).toMatchObject({ message, orderId: "order-17", attempt: 2 });
+});
+
+it("keeps the host and query of a URL with a password", () => {
+  expect(headlineOf(new Error("http://app:a@b@h:3000?email=ada@example.com")).message).toContain(
+    "http://app:[omitted]@h:3000?email=ada@example.com",
+  );
 });
 
 const SECRET_URL = "postgres://app:made-up-17@db.invalid/shop";

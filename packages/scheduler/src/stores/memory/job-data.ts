@@ -35,7 +35,7 @@ export function memoryJobData(tables: Tables, saveJobs: InternalStore["saveJobs"
           .filter(({ kind }) => kind === "step" || kind === "progress")
           .map((entry) => {
             const value = isLargeEntry(entry) ? null : entry.value;
-            return { namespace, id, at: entry.at, value };
+            return { namespace, id, name: entry.name, at: entry.at, value };
           }),
       ),
     failedChildren: async (keys) =>

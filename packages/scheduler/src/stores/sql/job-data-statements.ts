@@ -77,7 +77,7 @@ export function jobDataStatements(dialect: SqlDialect) {
         and kind not in ('outcome', 'message', 'dependent')
       order by ${seq}`,
 
-    values: `select d.namespace, d.id, d.at,
+    values: `select d.namespace, d.id, d.name, d.at,
         case when octet_length(d.value) <= ${LARGE_ENTRY_BYTES} then d.value end as value
       from ${rows(JOB_KEY)} i
       join ${data} d on d.namespace = i."namespace" and d.id = i."id"
