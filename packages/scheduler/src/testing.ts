@@ -35,10 +35,10 @@ import { durationMs } from "./validation/durations.ts";
 import { checkNames } from "./validation/input.ts";
 import { clockStartOf, instantOf } from "./validation/instants.ts";
 import { presenceOf } from "./worker/presence.ts";
-import { reportsOf } from "./worker/queues.ts";
+import type { Worker } from "./worker/worker.ts";
 
 /** An in-memory store for tests. It ignores a caller's transaction. */
-export const memoryStore: (now: () => Instant) => Store = createMemoryStore;
+export const memoryStore: (now: () => Instant) => Store = (now) => createMemoryStore(now);
 
 /** Accepted with a warning, so that a test can spread the options of its service. */
 const SERVICE_OPTIONS = ["store", "authorize", "title", "redact", "leaseSeconds", "graceSeconds"];
@@ -63,7 +63,7 @@ type TestOptions<W extends WorkByName> = Pick<
 > & { readonly now: When };
 
 /**
- * A scheduler in memory, with a clock of its own that begins at `now`. It runs Jobs like a worker
+ * A scheduler in memory, with a clock of its own that begins at `now`. It runs Jobs on a worker
  * with one slot, and aborts a handler's signal only if its Job or an ancestor is cancelled. It has
  * no leases, `start`, `stop` or dashboard, and warns about options such as `store`.
  *
@@ -98,7 +98,7 @@ export function createTestScheduler<W extends WorkByName>(
   }
   let now = clockStartOf(options.now);
   const events: SchedulerEvent[] = [];
-  const store = createMemoryStore(() => now);
+  const store = createMemoryStore(() => now, { standsStill: true });
   const { now: _, ...rest } = options;
   checkOptions({ ...rest, store });
   const definitions = definitionsOf(store, options.work, options.middleware, options.queues);
@@ -115,11 +115,10 @@ export function createTestScheduler<W extends WorkByName>(
   );
   const runtime: Runtime = { ...base, calls: () => scheduler };
   const { handlers } = definitions;
-  const worker = virtualWorker(handlers, store.beginRound);
   const presence = {
     id: "test",
     startedAt: now,
-    concurrency: 100,
+    concurrency: 1,
     leaseMs: Infinity,
   };
   const works = (): readonly string[] => [...handlers.keys()];
@@ -130,12 +129,23 @@ export function createTestScheduler<W extends WorkByName>(
     ]);
   let declared = declare();
   const ready = (): Promise<Runtime> => declared.then(() => runtime);
-  const runUntil = async (end: Instant, isDone?: () => Promise<boolean>): Promise<void> => {
+  const idleWorkers: Worker[] = [];
+  /** A call during another one, as from a handler, gets a worker of its own instead of waiting. */
+  const withWorker = async <T>(use: (worker: Worker) => Promise<T>): Promise<T> => {
+    await ready();
+    const worker = idleWorkers.pop() ?? virtualWorker(runtime, handlers);
+    return use(worker).finally(() => idleWorkers.push(worker));
+  };
+  const runUntil = async (
+    worker: Worker,
+    end: Instant,
+    isDone?: () => Promise<boolean>,
+  ): Promise<void> => {
     for (let next: Instant | undefined = now; next !== undefined && next <= end; ) {
       now = Math.max(now, next);
       // The pass deletes a Job with a TTL of 0, whose unread messages must be reported first.
       await followNotices(await ready());
-      next = await passOnce(await ready(), worker);
+      next = await passOnce(await ready(), worker, isDone);
       if (await isDone?.()) return;
     }
     now = end;
@@ -165,7 +175,7 @@ export function createTestScheduler<W extends WorkByName>(
     async runUntil(at) {
       const end = instantOf(at, "at", now);
       if (end < now) throw rangeError("invalidArgument", "the clock of a test only goes forward");
-      await runUntil(end);
+      await withWorker((worker) => runUntil(worker, end));
     },
     /** Advances the clock until the Job has finished. */
     async waitFor<Result>(id: string, settings?: WaitOptions): Promise<FinishedJob<Result>> {
@@ -179,7 +189,8 @@ export function createTestScheduler<W extends WorkByName>(
         return jobDetails(record);
       };
       const isDone = async (): Promise<boolean> => isTerminalJob((await load()).status);
-      if (!(await isDone())) await runUntil(now + durationMs(timeoutSeconds), isDone);
+      const end = now + durationMs(timeoutSeconds);
+      if (!(await isDone())) await withWorker((worker) => runUntil(worker, end, isDone));
       if (!(await isDone())) throw waitTimeout(id, timeoutSeconds);
       const [job] = (await store.mailbox.loadJobs([key])) as [JobWithMail];
       // Otherwise only the next pass would report its unread messages.
@@ -193,12 +204,14 @@ export function createTestScheduler<W extends WorkByName>(
       checkRunDue(settings);
       const { maxSeconds = Infinity } = settings;
       if (maxSeconds <= 0) return withNextDueAt({ count: 0, timedOut: true }, now);
-      const before = worker.started;
-      await runUntil(now);
-      const schedulesAt = await decideDue(runtime);
-      const jobsAt = await nextStartAt(store, reportsOf(worker.queues), now);
-      const at = await nextWorkAt(runtime, { jobsAt, schedulesAt });
-      return withNextDueAt({ count: worker.started - before, timedOut: false }, at);
+      return withWorker(async (worker) => {
+        const before = worker.countStarted();
+        await runUntil(worker, now);
+        const schedulesAt = await decideDue(runtime);
+        const jobsAt = await nextStartAt(store, worker.reports(), now);
+        const at = await nextWorkAt(runtime, { jobsAt, schedulesAt });
+        return withNextDueAt({ count: worker.countStarted() - before, timedOut: false }, at);
+      });
     },
   };
   return scheduler;

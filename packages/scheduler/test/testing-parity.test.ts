@@ -1,7 +1,7 @@
 // What a handler or a hook does to other Jobs has the same effect on the test scheduler as on a
 // real one with one slot.
 import { once } from "node:events";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { createScheduler, defineWork, type HandlerContext, type Scheduler } from "../src/index.ts";
 import { createTestScheduler, memoryStore } from "../src/testing.ts";
 
@@ -152,6 +152,20 @@ describe.each(["real", "test"])("on the %s scheduler with one slot", (kind) => {
     expect(log).toEqual(row.log);
   });
 
+  it("a child that fails its parent is the last to start", async () => {
+    const log: string[] = [];
+    const leaf = ({ id }: HandlerContext): void => {
+      log.push(id);
+      if (id === "a2") throw new Error("the card was declined");
+    };
+    const jobs = IDS.map((id) => ({ work: "leaf", id }));
+    const root = ({ children }: HandlerContext): Promise<unknown> => children("cards", jobs);
+    const { scheduler, run } = schedulerOf(kind, { work: { leaf, root } });
+    await scheduler.enqueue({ work: "root" });
+    await run();
+    expect(log).toEqual(["a1", "a2"]);
+  });
+
   it.each([0, 1])("a child that cancels the Job %i above its parent is aborted", async (depth) => {
     const log: string[] = [];
     const leaf = async (context: HandlerContext): Promise<void> => {
@@ -185,13 +199,32 @@ describe("the test scheduler", () => {
     expect(log).toEqual([...IDS, "a1"]);
   });
 
-  it("ends waitFor after the Jobs that could start together with its own", async () => {
+  it("starts no Job in waitFor once its own has finished", async () => {
     const log: string[] = [];
     const mail = defineWork({ ordered: true, handler: ({ id }) => log.push(id) });
     const test = createTestScheduler({ now, work: { mail } });
     await test.enqueueMany(IDS.map((id) => ({ work: "mail", id, group: id[0] })));
     await test.waitFor("a1");
-    expect(log).toEqual(["a1", "b1"]);
+    expect(log).toEqual(["a1"]);
+  });
+
+  it("runs Jobs under fake timers, and has no timer while a handler waits", async () => {
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
+    const timers: number[] = [];
+    const mail = (): number => timers.push(vi.getTimerCount());
+    const test = createTestScheduler({ now, work: { mail } });
+    await test.enqueueMany(IDS.map((id) => ({ work: "mail", id, attemptDeadlineSeconds: 5 })));
+    await test.runDue();
+    expect([...timers, vi.getTimerCount()]).toEqual([0, 0, 0, 0, 0]);
+  });
+
+  it("lets a handler wait for another Job", async () => {
+    const outer = async (): Promise<unknown> => (await test.waitFor("inner")).result;
+    const test = createTestScheduler({ now, work: { outer, inner: () => 7 } });
+    await test.enqueue({ work: "outer", id: "outer" });
+    await test.enqueue({ work: "inner", id: "inner", delaySeconds: 5 });
+    expect(await test.waitFor("outer")).toMatchObject({ status: "succeeded", result: 7 });
   });
 
   it("runs no child of a parent that has ended", async () => {

@@ -12,6 +12,7 @@ import { followNotices } from "./notices.ts";
 import { convertPage } from "./requests.ts";
 
 const PAGE = 500;
+const MAX_NOTICE_PASSES = 100;
 
 type PassState = "more" | "waiting" | "none";
 
@@ -27,15 +28,31 @@ const passes = /* @__PURE__ */ new WeakMap<Runtime, InTurn>();
  * locked Jobs.
  */
 export function resolveDependencies(runtime: Runtime): Promise<PassState> {
-  const inTurn = passes.get(runtime) ?? turns();
-  passes.set(runtime, inTurn);
-  return inTurn(async () => {
+  return turnsOf(runtime)(async () => {
     const state = await resolvePage(runtime);
     if (!runtime.store.requests.wereSeen()) return state;
     const left = await convertPage(runtime);
     // Run again even if no request is left, because a converted message may have a Job to wake.
     return state === "more" || left === "more" || left === "none" ? "more" : "waiting";
   });
+}
+
+/**
+ * Follows the notices until none is left, or for `MAX_NOTICE_PASSES` if other workers keep adding
+ * them. Returns whether that may have woken or cancelled a Job.
+ */
+export function followAllNotices(runtime: Runtime): Promise<boolean> {
+  return turnsOf(runtime)(async () => {
+    let count = 0;
+    while (count < MAX_NOTICE_PASSES && (await followNotices(runtime))) count += 1;
+    return count > 0;
+  });
+}
+
+function turnsOf(runtime: Runtime): InTurn {
+  const inTurn = passes.get(runtime) ?? turns();
+  passes.set(runtime, inTurn);
+  return inTurn;
 }
 
 async function resolvePage(runtime: Runtime): Promise<PassState> {

@@ -68,6 +68,8 @@ export interface JobWrite {
   readonly next?: JobRecord | undefined;
   /** The run is over: its schedule may wait for that. */
   readonly endsRun?: boolean | undefined;
+  /** The Job is due again in its earlier place in the queue. */
+  readonly keepsPlace?: boolean | undefined;
   /** It ends a reservation that has expired, so the Job may have crashed that worker. */
   readonly isAbandoned?: boolean | undefined;
   /** What the ledger keeps of a run that failed or was missed, or whose record is removed. */

@@ -48,7 +48,7 @@ export const placeOf = (job: JobRecord, now: Instant): Instant =>
 /** Gives the Job its earlier place in the queue, if the write leaves it due. */
 export function keepingPlace(write: JobWrite | undefined, now: Instant): JobWrite | undefined {
   if (write?.next === undefined || (dueAtOf(write.next) ?? Infinity) > now) return write;
-  return { ...write, next: { ...write.next, dueAt: placeOf(write.next, now) } };
+  return { ...write, keepsPlace: true, next: { ...write.next, dueAt: placeOf(write.next, now) } };
 }
 
 /** The calls of a parent begin with this, unlike those of an earlier Job with its id. */

@@ -15,6 +15,7 @@ import { stateOf } from "../model/schedule.ts";
 import { firstSuccess, keepSecondsOf } from "../model/writes.ts";
 import { MAX_TIMER_MS, waitAtMost } from "../runtime/clock.ts";
 import { callOnError, callOnSucceeded, recordAfter } from "./attempt-hooks.ts";
+import { catchUp, needsCatchUp } from "./catch-up.ts";
 import { recordAttempt } from "./pace.ts";
 import { pauseFor } from "./pauses.ts";
 import { queueOf } from "./queues.ts";
@@ -155,10 +156,11 @@ function vacateInTurn(worker: WorkerState, attempt: Running, ending: AttemptEndi
 function vacate(worker: WorkerState, attempt: Running, ending: AttemptEnding): void {
   const queue = queueOf(worker.queues, attempt.record);
   queue.successors.slots = queue.running;
-  worker.busy -= 1;
+  const catchesUp = needsCatchUp(worker, attempt, ending);
+  if (!catchesUp) worker.busy -= 1;
   queue.running -= 1;
   const hasSuccessors = queue.successors.jobs.length > 0;
-  const isCovering = hasSuccessors && mayHandOver(worker, attempt, ending);
+  const isCovering = hasSuccessors && !catchesUp && mayHandOver(worker, attempt, ending);
   if (hasSuccessors && !isCovering) releaseSuccessors(worker, queue);
   const successor = isCovering ? takeSuccessor(worker, queue) : undefined;
   attempt.hasSlot = false;
@@ -171,7 +173,8 @@ function vacate(worker: WorkerState, attempt: Running, ending: AttemptEnding): v
     attempt.successor = next;
     worker.startedSuccessors.push(next);
   }
-  if (isFirstSuccess(attempt, ending)) storeFirstSuccess(worker, attempt, ending);
+  if (catchesUp) void storeAndCatchUp(worker, attempt, ending);
+  else if (isFirstSuccess(attempt, ending)) storeFirstSuccess(worker, attempt, ending);
   else void storeEnding(worker, attempt, ending);
   // The next attempt can start while this ending is stored.
   worker.onFreeSlot();
@@ -215,12 +218,33 @@ async function storeEnding(
   if (mayExchange && (await reportInExchange(worker, attempt, ending))) {
     return forget(worker, attempt);
   }
-  if (!isCutShort(attempt)) await report(worker, attempt, ending);
-  else if (!attempt.isReleased) await release(worker, attempt);
+  await storeAlone(worker, attempt, ending);
   forget(worker, attempt);
   // The attempt counted against the queue's limit until this write, so claim for the queue again.
   const queue = queueOf(worker.queues, attempt.record);
   if (queue.report?.isLimited) worker.wakeQueue(queue.name);
+}
+
+/** Stores how an attempt ended, and frees its slot once the effects on other Jobs are stored too. */
+async function storeAndCatchUp(
+  worker: WorkerState,
+  attempt: Running,
+  ending: AttemptEnding,
+): Promise<void> {
+  await storeAlone(worker, attempt, ending);
+  // After an error, the background pass follows the notices, and reports an outage.
+  if (!worker.isStopped) await catchUp(worker).catch(() => worker.wakeQueue(attempt.record.work));
+  worker.busy -= 1;
+  forget(worker, attempt);
+}
+
+async function storeAlone(
+  worker: WorkerState,
+  attempt: Running,
+  ending: AttemptEnding,
+): Promise<void> {
+  if (!isCutShort(attempt)) await report(worker, attempt, ending);
+  else if (!attempt.isReleased) await release(worker, attempt);
 }
 
 function forget(worker: WorkerState, attempt: Running): void {
@@ -292,7 +316,7 @@ const REASONS = {
 type AbortCause = keyof typeof REASONS;
 
 /** The `reason` of an aborted signal. */
-export const abortReasonOf = (cause: AbortCause): Error =>
+const abortReasonOf = (cause: AbortCause): Error =>
   Object.assign(new Error(REASONS[cause].text), { code: REASONS[cause].code });
 
 /**

@@ -291,6 +291,7 @@ async function send(worker: WorkerState, plan: Plan): Promise<ExchangeResult | u
       ahead: plan.ahead,
       aheadBytes: plan.aheadBytes,
       keepsReservations: followsOutage(worker),
+      startsAtOnce: worker.isManual,
     });
     const tookMs = clock.elapsed() - began;
     if (tookMs > leaseMs / 3) worker.outageAt = clock.elapsed();

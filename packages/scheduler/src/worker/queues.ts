@@ -50,14 +50,11 @@ export interface Successors {
   restsUntil: number;
 }
 
-export interface QueueTurns {
+export interface Queues {
   /** The queues by name, the least recently served first. */
   readonly all: Map<string, Queue>;
   /** The queue of each handler, by the handler's name. */
   readonly ofHandler: Map<string, Queue>;
-}
-
-export interface Queues extends QueueTurns {
   readonly clock: Clock;
   readonly rotation: Rotation;
 }
@@ -92,17 +89,14 @@ export function newQueues(
 }
 
 /** Whether these are the queues that the worker has, with the same handlers. */
-export function hasQueues({ all }: QueueTurns, served: readonly ServedQueue[]): boolean {
+export function hasQueues({ all }: Queues, served: readonly ServedQueue[]): boolean {
   const isSame = ({ name, works }: ServedQueue): boolean =>
     all.has(name) && all.get(name)?.works?.join("\n") === works?.join("\n");
   return all.size === served.length && served.every(isSame);
 }
 
 /** Replaces the worker's queues with `served`, and discards their counters and reports. */
-export function replaceQueues(
-  { all, ofHandler }: QueueTurns,
-  served: readonly ServedQueue[],
-): void {
+export function replaceQueues({ all, ofHandler }: Queues, served: readonly ServedQueue[]): void {
   all.clear();
   for (const queue of served.map(newQueue)) {
     all.set(queue.name, queue);
@@ -236,7 +230,7 @@ export function beginClaim(asked: readonly Queue[]): void {
 }
 
 /** Keeps the reports of an exchange, and moves the queues that it served to the back. */
-export function endTurns({ all }: QueueTurns, outcomes: readonly Outcome[]): void {
+function endTurns({ all }: Queues, outcomes: readonly Outcome[]): void {
   // Sort by Jobs received, so that the queue that got the most is served last next time.
   const inTurn = [...outcomes].sort((a, b) => a.count - b.count);
   for (const { report, count } of inTurn) {
@@ -249,7 +243,7 @@ export function endTurns({ all }: QueueTurns, outcomes: readonly Outcome[]): voi
 }
 
 /** What the last claim found in each handler's queue. */
-export const reportsOf = ({ ofHandler }: QueueTurns): Map<string, QueueReport | undefined> =>
+export const reportsOf = ({ ofHandler }: Queues): Map<string, QueueReport | undefined> =>
   new Map(Array.from(ofHandler, ([work, { report }]) => [work, report]));
 
 /** Ends the turns of an exchange, and decides when to claim for each of its queues again. */

@@ -74,6 +74,7 @@ export function createRecorder(store: InternalStore): Recorder {
 
 /** Stores the recorded chart data periodically, and once more on `stop`. */
 export function startFlushing({ recorder, store, emit, failing }: Runtime): Pick<Loop, "stop"> {
+  if (recorder === undefined) return { stop: async () => undefined };
   let hasWarned = false;
   let flushing: Promise<void> | undefined;
   // A failed flush is only a warning. Counted as an outage, it would delay the takeover of expired
@@ -85,7 +86,7 @@ export function startFlushing({ recorder, store, emit, failing }: Runtime): Pick
     emit({ type: "store.warning", at: store.now(), code: "rollupsNotStored", message });
   };
   const flush = async (): Promise<void> => {
-    flushing ??= recorder?.flush().catch(warn);
+    flushing ??= recorder.flush().catch(warn);
     await flushing;
     flushing = undefined;
   };

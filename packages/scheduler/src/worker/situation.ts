@@ -19,7 +19,8 @@ interface Cycle extends Pick<Situation, "pending" | "inFlight" | "now"> {
  */
 export function situationOf(worker: WorkerState, prefetch: Prefetch, cycle: Cycle): Situation {
   const { pending, inFlight, now } = cycle;
-  const mayClaim = cycle.mayClaim && worker.isListed && !worker.isExclusive && !worker.isStopped;
+  const isOpen = worker.isListed && !worker.isExclusive && !worker.isStopped;
+  const mayClaim = cycle.mayClaim && isOpen && worker.countStarted < worker.maxStarted;
   const due = mayClaim ? claimableQueues(worker, now) : [];
   return {
     now,

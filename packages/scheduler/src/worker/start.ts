@@ -18,7 +18,7 @@ import type { ClaimedJob, PauseMark, WorkerState } from "./state.ts";
 import { deferSuspects, isolatedAttempt, startSuspect } from "./suspects.ts";
 
 /** The event that fails a claimed Job at its deadline. The claim does not count as an attempt. */
-export function expiryOfClaim(record: JobRecord, at: Instant): PendingEvent {
+function expiryOfClaim(record: JobRecord, at: Instant): PendingEvent {
   return { record, state: readJob(withoutClaim(record, at)), event: { type: "timeReached", at } };
 }
 

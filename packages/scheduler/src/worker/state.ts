@@ -36,6 +36,8 @@ export interface WorkerOptions {
    * Whether the worker gets the store's notifications, and so can take turns with other workers.
    */
   readonly isNotified?: boolean;
+  /** Whether the worker claims only in `runNext`, and no time passes until the Job starts. */
+  readonly isManual?: boolean;
   readonly clock: Clock;
 }
 
@@ -134,6 +136,8 @@ export interface WorkerState extends WorkerOptions {
   readonly idleListeners: (() => void)[];
   readonly pace: Pace;
   countStarted: number;
+  /** The worker claims nothing once `countStarted` has reached this. */
+  maxStarted: number;
   /** When the store or the event loop was last unavailable for long enough to endanger leases. */
   outageAt: number;
   /** Registers a background write of reserved Jobs: `stop()` waits for it, and a failure warns. */

@@ -12,6 +12,7 @@ import { hasOpenOffer, OFFER_MS } from "../stores/fairness.ts";
 import type { Scope } from "../stores/flow.ts";
 import { pausesIn } from "../stores/notifications.ts";
 import { abortAll, allSettled, allStored } from "./active-jobs.ts";
+import { catchUp } from "./catch-up.ts";
 import { createExchanger } from "./exchange.ts";
 import {
   abortExpired,
@@ -54,6 +55,11 @@ export interface Worker {
   readonly listed: Promise<unknown>;
   /** Resolves when nothing runs here and no Job may start. Rejects if a claim fails. */
   idle(): Promise<void>;
+  /**
+   * For a manual worker: claims one Job, and waits until its result is stored and its hooks have
+   * settled. Returns false if no Job may start.
+   */
+  runNext(): Promise<boolean>;
   /** By handler: what the last claim found in its queue. */
   reports(): ReadonlyMap<string, QueueReport | undefined>;
   countStarted(): number;
@@ -103,6 +109,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     onStored: () => exchanger.wake(),
     idleListeners: [],
     countStarted: 0,
+    maxStarted: options.isManual ? 0 : Infinity,
     pace: newPace(),
     outageAt: -Infinity,
     renewSoon: () => renewals.wake(),
@@ -209,6 +216,18 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
         await sleep(clock, LOCKED_MS);
       }
     },
+    async runNext() {
+      await listed;
+      if (hasUnserved()) await registrations(serveRegistered);
+      await catchUp(worker);
+      const before = worker.countStarted;
+      worker.maxStarted = before + 1;
+      await exchanger.quiet().finally(() => {
+        worker.maxStarted = 0;
+      });
+      await allSettled(worker);
+      return worker.countStarted > before;
+    },
     reports: () => reportsOf(worker.queues),
     isStopped: () => worker.isStopped,
     countStarted: () => worker.countStarted,
@@ -252,6 +271,7 @@ function limitChecker(worker: WorkerState): () => void {
   const { definitions, emit, store } = worker.runtime;
   let warned: ReadonlySet<string> = new Set();
   return () => {
+    if (worker.isManual) return;
     const { concurrency, works } = worker;
     const served = new Set(works.map((work) => definitions?.queueOf(work) ?? work));
     const before = warned;

@@ -42,7 +42,7 @@ export function attentionContract(name: string, make: () => Promise<StoreUnderTe
       const until = async (minute: number, broken = false): Promise<void> => {
         now = noon + minute * MINUTE;
         isBroken = broken;
-        const worker = virtualWorker(new Map([[namespace, work]]));
+        const worker = virtualWorker(runtime, new Map([[namespace, work]]));
         for (let i = 0; i < 3; i += 1) await passOnce(runtime, worker);
       };
       const apply = (more: object = {}) => {

@@ -41,7 +41,7 @@ async function worldOf(make: MakeStore) {
       async runAt(day: number) {
         clock.now = START + day * DAY;
         await passTime(runtime);
-        const worker = virtualWorker(new Map(Object.entries(work)));
+        const worker = virtualWorker(runtime, new Map(Object.entries(work)));
         while (((await passOnce(runtime, worker)) ?? Infinity) <= clock.now);
       },
       async claim(works = ["w"]) {

@@ -15,7 +15,7 @@ async function setUp(policy: "Allow" | "Forbid") {
   const runtime = runtimeOf({ store });
   const spec = { name: "s", schedule: "* * * * *", concurrencyPolicy: policy };
   await applySchedule(runtime, { ...spec, jobTemplate: { work: "w" } }, "default");
-  const worker = virtualWorker(new Map([["w", () => {}]]));
+  const worker = virtualWorker(runtime, new Map([["w", () => {}]]));
   const runAfter = async (minutes: number) => {
     clock.now += minutes * 60_000;
     while (((await passOnce(runtime, worker)) ?? Infinity) <= clock.now);
@@ -29,7 +29,7 @@ async function costOf(policy: "Allow" | "Forbid", count: number) {
   const { counts, worker, runAfter } = await setUp(policy);
   Object.assign(counts, { statements: 0, rows: 0 });
   await runAfter(count);
-  expect(worker.started).toBe(count);
+  expect(worker.countStarted()).toBe(count);
   return { statements: counts.statements / count, rows: counts.rows / count };
 }
 

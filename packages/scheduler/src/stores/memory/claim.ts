@@ -17,12 +17,12 @@ import {
   type WorkIndex,
 } from "./job-table.ts";
 
-interface MemoryQueue {
+export interface MemoryQueue {
   readonly members: readonly string[];
   /** The queue's groups in round-robin order. The exchange updates this set. */
   readonly turns: Set<string>;
-  /** If true, the claim is a dry run: it returns the picked Jobs without leasing them. */
-  readonly isPreview?: boolean;
+  /** The groups that the last exchange has found blocked. */
+  readonly parked: Set<string>;
 }
 
 export const indexesOf = (jobs: JobTable, works: readonly string[]): readonly WorkIndex[] =>
@@ -40,11 +40,11 @@ const hasUngroupedLease = (indexes: readonly WorkIndex[]): boolean =>
 
 /**
  * The operations with which one exchange picks and leases a queue's Jobs. This store has no
- * triggers that wake a blocked group, so each exchange may try every group.
+ * triggers for pauses and limits, so each exchange tries the blocked groups again.
  */
 export function pickOperations(
   jobs: JobTable,
-  { members, turns, isPreview }: MemoryQueue,
+  { members, turns, parked }: MemoryQueue,
   now: Instant,
 ) {
   const indexes = indexesOf(jobs, members);
@@ -77,7 +77,7 @@ export function pickOperations(
   return {
     members,
     canReserve: false,
-    promoteTurns: async () => promoteTurns(indexes, turns, now),
+    promoteTurns: async () => promoteTurns(indexes, { turns, parked }, now),
     addUngroupedTurn: async () => void turns.add(NO_GROUP),
     async turns(search) {
       // An exchange has few rounds, so after meeting a blocked group it reads all groups at once.
@@ -85,7 +85,8 @@ export function pickOperations(
       const groups: string[] = [];
       for (const key of turns) {
         if (groups.length >= limit) break;
-        if (!blocked.has(key) && startable(key, search, 1).length > 0) groups.push(key);
+        // A group without a due Job is returned too, so that the claim ends its turn.
+        if (!hasDueRow(indexes, key, now) || startable(key, search, 1).length > 0) groups.push(key);
       }
       return { groups, isPartial: false };
     },
@@ -103,8 +104,8 @@ export function pickOperations(
         if (jobs.get(keyText(job)) !== job) continue;
         const flow = job.flow?.debounceKey ? { ...job.flow, uniqueKey: undefined } : job.flow;
         const lease = { status: "running", worker, claimedAt: at, dueAt: until };
-        const record = isPreview ? job : { ...job, ...lease, flow, version: job.version + 1 };
-        if (!isPreview) jobs.set(keyText(job), record);
+        const record = { ...job, ...lease, flow, version: job.version + 1 };
+        jobs.set(keyText(job), record);
         leased.set(seq, { record, wasAbandoned: false });
       }
       return leased;
@@ -112,7 +113,8 @@ export function pickOperations(
     async endTurns(ends) {
       for (const { groupKey, readyAt = Infinity } of ends) {
         turns.delete(groupKey);
-        turns.add(groupKey);
+        if (readyAt === 0) turns.add(groupKey);
+        else if (groupKey !== NO_GROUP) parked.add(groupKey);
         if (readyAt !== 0) blocked.set(groupKey, readyAt);
       }
     },
@@ -126,33 +128,33 @@ export function pickOperations(
 }
 
 /**
- * Updates the round-robin `turns` to hold exactly the groups with a due Job. New groups are
- * appended in the enqueue order of those Jobs, and the Jobs without a group last. If the clock has
- * not moved since the last call, only the groups that were written are checked.
+ * Appends groups to the round-robin in the order of the SQL stores: first those that a write has
+ * woken, and then any other with a due Job, in the enqueue order of those Jobs. If the clock has not
+ * moved since the last call, only a parked group can be such another one.
  */
-export function promoteTurns(
+function promoteTurns(
   indexes: readonly WorkIndex[],
-  turns: Set<string>,
+  { turns, parked }: Omit<MemoryQueue, "members">,
   now: Instant,
 ): void {
+  const append = (ranked: (readonly [string, number])[]): void => {
+    for (const [key] of ranked.sort(([, a], [, b]) => a - b)) turns.add(key);
+  };
+  append(indexes.flatMap(({ wokenGroups }) => [...wokenGroups]));
   const isCurrent = indexes.every(
     ({ promoted }) => promoted?.turns === turns && promoted.at === now,
   );
-  const keys = isCurrent
-    ? indexes.flatMap(({ changedGroups }) => [...changedGroups])
-    : [...turns, ...indexes.flatMap(({ groups }) => [...groups.keys()])];
+  const keys = isCurrent ? [...parked] : indexes.flatMap(({ groups }) => [...groups.keys()]);
   const firstDue = ({ groups }: WorkIndex, key: string): number =>
     groups.get(key)?.bySerial.find(({ dueAt }) => dueAt <= now)?.serial ?? Infinity;
-  const added = new Map<string, number>();
-  for (const key of keys) {
-    if (!hasDueRow(indexes, key, now)) turns.delete(key);
-    else if (turns.has(key)) continue;
-    else if (key === NO_GROUP) added.set(key, Infinity);
-    else added.set(key, Math.min(...indexes.map((index) => firstDue(index, key))));
-  }
-  for (const [key] of [...added].sort(([, a], [, b]) => a - b)) turns.add(key);
+  append(
+    keys
+      .filter((key) => key !== NO_GROUP && !turns.has(key) && hasDueRow(indexes, key, now))
+      .map((key) => [key, Math.min(...indexes.map((index) => firstDue(index, key)))]),
+  );
+  parked.clear();
   for (const index of indexes) {
-    index.changedGroups.clear();
+    index.wokenGroups.clear();
     index.promoted = { turns, at: now };
   }
 }

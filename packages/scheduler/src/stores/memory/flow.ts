@@ -26,7 +26,7 @@ import {
   withOverride,
 } from "../queue-directory.ts";
 import type { InternalStore } from "../store.ts";
-import { hasDueRow, headOf, indexesOf, pickOperations, promoteTurns } from "./claim.ts";
+import { hasDueRow, headOf, indexesOf, type MemoryQueue, pickOperations } from "./claim.ts";
 import { bySerial, groupOf, nextDelayedAt, sameKeyAhead, type WorkIndex } from "./job-table.ts";
 import type { Tables } from "./tables.ts";
 import { addEdge, isHeld } from "./waits.ts";
@@ -35,10 +35,6 @@ import { addEdge, isHeld } from "./waits.ts";
 export interface MemoryFlow extends Pick<InternalStore, "insertJobs"> {
   readonly flow: FlowStore;
   claim(request: ExchangeRequest): Promise<Omit<ExchangeResult, "stored">>;
-  /**
-   * The Jobs that `claim` would lease. It neither advances the round-robin nor uses a rate limit.
-   */
-  preview(request: ExchangeRequest): Promise<readonly JobRecord[]>;
 }
 
 interface FlowTables {
@@ -72,7 +68,7 @@ export function memoryFlow(
     releaseKeys: async () => [],
   };
   /** Each queue's groups in round-robin order. */
-  const turns = new Map<string, Set<string>>();
+  const rounds = new Map<string, Omit<MemoryQueue, "members">>();
   let last: Promise<unknown> = Promise.resolve();
   const transact: FlowStore["transact"] = (work) => {
     const result = last.then(() => work(tx));
@@ -90,16 +86,10 @@ export function memoryFlow(
   const shared = { ...tx, workers: liveWorkers, leases };
   const transactionOf = ({ name, works }: ServedQueue, at: Instant): QueueTransaction => {
     const members = works ? membersOf(tables, name) : [name];
-    const queue = { members, turns: turns.get(name) ?? new Set<string>() };
-    turns.set(name, queue.turns);
+    const round = rounds.get(name) ?? { turns: new Set<string>(), parked: new Set<string>() };
+    rounds.set(name, round);
+    const queue = { members, ...round };
     return Object.assign(Object.create(shared) as typeof shared, pickOperations(jobs, queue, at));
-  };
-  const previewOf = (served: ServedQueue, at: Instant): QueueTransaction => {
-    const { members } = transactionOf(served, at);
-    const own = turns.get(served.name) as Set<string>;
-    promoteTurns(indexesOf(jobs, members), own, at);
-    const picks = pickOperations(jobs, { members, turns: new Set(own), isPreview: true }, at);
-    return { ...shared, ...picks, promoteTurns: async () => {}, addStarts: async () => {} };
   };
   const saveRecords = async (change: RecordChange): Promise<void> => {
     await transact(async () => saveHandlers(tables, change(handlers), now()));
@@ -112,12 +102,6 @@ export function memoryFlow(
       transact(() => {
         const at = now();
         return claimQueues(async (queue) => transactionOf(queue, at), request, at);
-      }),
-    preview: (request) =>
-      transact(async () => {
-        const at = now();
-        const picked = await claimQueues(async (queue) => previewOf(queue, at), request, at);
-        return picked.jobs.map(({ record }) => record);
       }),
     flow: {
       transact,

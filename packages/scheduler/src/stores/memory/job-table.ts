@@ -2,6 +2,8 @@
 
 import type { QueuePosition } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
+import { isTerminalJob, type JobStatus } from "@mesh/jobs";
+import type { ChildrenFacts } from "@mesh/jobs/internal";
 import { NO_GROUP } from "../../model/flow-keys.ts";
 import { parentOf } from "../../model/job-state.ts";
 import { isActive, isFinished, isLeased, isQueued } from "../../model/phase.ts";
@@ -12,10 +14,11 @@ export interface JobTable {
   get(key: string): JobRecord | undefined;
   has(key: string): boolean;
   values(): Iterable<JobRecord>;
-  set(key: string, job: JobRecord): void;
+  /** With `goesLast`, claims take the Job after the others of the same priority and due time. */
+  set(key: string, job: JobRecord, goesLast?: boolean): void;
   delete(key: string): void;
-  /** Until its next write, claims take this Job before others of the same priority and due time. */
-  favor(key: string): void;
+  /** Whether any child of this `children` call is unfinished, and whether any has not succeeded. */
+  progressOf(parent: JobKey, call: string): ChildrenFacts;
   /** The children of a Job, in enqueue order. */
   childrenOf(parent: JobKey): readonly JobRecord[];
   /** Whether a Job that descends from this run of a schedule is unfinished. */
@@ -28,8 +31,8 @@ export interface Row extends QueuePosition {
   readonly job: JobRecord;
   /** The Job's position in enqueue order. */
   readonly serial: number;
-  /** The tie-breaker of the start order. It equals `serial`, until `favor` lowers it. */
-  seq: number;
+  /** The tie-breaker of the start order. It equals `serial`, unless the Job goes last. */
+  readonly seq: number;
 }
 
 /** The Jobs of one handler that are queued or on a worker. */
@@ -42,8 +45,8 @@ export interface WorkIndex {
   readonly byDueAt: Row[];
   /** Each group's queued Jobs, both in enqueue order and in start order. */
   readonly groups: Map<string, { readonly bySerial: Row[]; readonly byStart: Row[] }>;
-  /** The groups whose Jobs have changed since `promoteTurns` last updated the round-robin. */
-  readonly changedGroups: Set<string>;
+  /** The groups that a write has woken since the last `promoteTurns`, each with its rank in time. */
+  readonly wokenGroups: Map<string, number>;
   /** The round-robin of groups that `promoteTurns` last updated from this index, and when. */
   promoted?: { readonly turns: ReadonlySet<string>; readonly at: Instant };
 }
@@ -56,11 +59,6 @@ const byDueAt: Order = (a, b) => a.dueAt - b.dueAt || a.serial - b.serial;
 export const byStart: Order = (a, b) =>
   b.priority - a.priority || a.dueAt - b.dueAt || a.seq - b.seq;
 
-/**
- * The first number in enqueue order. Lower ones are kept for Jobs that `favor` moves to the front.
- */
-const FIRST_SERIAL = 2 ** 40;
-
 export function jobTable(): JobTable {
   const jobs = new Map<string, JobRecord>();
   const rows = new Map<string, Row>();
@@ -69,14 +67,35 @@ export function jobTable(): JobTable {
   const families = new Map<string, Set<string>>();
   /** The `keyText` of the run that each unfinished child descends from. */
   const runsOfChildren = new Map<string, string>();
-  let nextSerial = FIRST_SERIAL;
+  /** The number of unfinished and of failed children, by `callKey`. */
+  const counts = { unfinished: new Map<string, number>(), failed: new Map<string, number>() };
+  let nextSerial = 0;
+  const countChild = (job: JobRecord | undefined, change: number): void => {
+    const parent = job?.status === "succeeded" ? undefined : job && parentOf(job);
+    if (job === undefined || parent === undefined) return;
+    const byCall = counts[isTerminalJob(job.status as JobStatus) ? "failed" : "unfinished"];
+    const key = callKey({ namespace: job.namespace, id: parent.id }, parent.call);
+    const count = (byCall.get(key) ?? 0) + change;
+    if (count > 0) byCall.set(key, count);
+    else byCall.delete(key);
+  };
   const indexOf = ({ job: { work } }: Row): WorkIndex => {
     const index = indexes.get(work) ?? emptyIndex();
     indexes.set(work, index);
     return index;
   };
+  const wakeGroup = (row: Row | undefined): void => {
+    if (row === undefined || !isActive(row.job) || groupOf(row.job) === NO_GROUP) return;
+    const { wokenGroups } = indexOf(row);
+    if (!wokenGroups.has(groupOf(row.job))) wokenGroups.set(groupOf(row.job), nextSerial++);
+  };
   const replace = (key: string, row: Row | undefined): void => {
     const before = rows.get(key);
+    countChild(before?.job, -1);
+    countChild(row?.job, 1);
+    // As in the SQL stores' triggers, neither a claim nor a new delayed Job wakes a group.
+    const isSilent = row && (isLeased(row.job) || (!before && row.dueAt > row.job.createdAt));
+    if (!isSilent) for (const one of [before, row]) wakeGroup(one);
     const run = row && !isFinished(row.job) ? parentOf(row.job)?.run : undefined;
     if (row && run) runsOfChildren.set(key, keyText({ ...run, namespace: row.job.namespace }));
     else runsOfChildren.delete(key);
@@ -95,12 +114,17 @@ export function jobTable(): JobTable {
     hasUnfinishedChildren: (run) => [...runsOfChildren.values()].includes(keyText(run)),
     childrenOf: (parent) =>
       Array.from(families.get(keyText(parent)) ?? [], (key) => jobs.get(key) as JobRecord),
-    set(key, job) {
+    progressOf: (parent, call) => ({
+      hasUnfinished: counts.unfinished.has(callKey(parent, call)),
+      hasFailed: counts.failed.has(callKey(parent, call)),
+    }),
+    set(key, job, goesLast = false) {
       const parent = jobs.has(key) ? undefined : parentKeyOf(job);
       if (parent) families.set(parent, (families.get(parent) ?? new Set<string>()).add(key));
       const serial = rows.get(key)?.serial ?? nextSerial++;
       const priority = job.flow?.priority ?? 0;
-      replace(key, { job, serial, seq: serial, priority, dueAt: job.dueAt ?? Infinity });
+      const seq = goesLast ? nextSerial++ : serial;
+      replace(key, { job, serial, seq, priority, dueAt: job.dueAt ?? Infinity });
       jobs.set(key, job);
     },
     delete(key) {
@@ -109,16 +133,6 @@ export function jobTable(): JobTable {
       if (family?.delete(key) && family.size === 0) families.delete(parent);
       replace(key, undefined);
       jobs.delete(key);
-    },
-    favor(key) {
-      const row = rows.get(key);
-      const line = row && indexOf(row).groups.get(groupOf(row.job))?.byStart;
-      if (row === undefined || line === undefined || !isQueued(row.job)) return;
-      const from = countLeading(line, (other) => byStart(other, row) < 0);
-      row.seq = row.serial - FIRST_SERIAL;
-      for (let i = from; i > 0 && byStart(row, line[i - 1] as Row) < 0; i -= 1) {
-        [line[i - 1], line[i]] = [row, line[i - 1] as Row];
-      }
     },
   };
 }
@@ -154,6 +168,8 @@ function parentKeyOf(job: JobRecord | undefined): string | undefined {
   return job && parent && keyText({ namespace: job.namespace, id: parent.id });
 }
 
+const callKey = (parent: JobKey, call: string): string => `${keyText(parent)}\n${call}`;
+
 const keyOf = ({ flow }: JobRecord): string => flow?.debounceKey ?? flow?.uniqueKey ?? "";
 
 const emptyIndex = (): WorkIndex => ({
@@ -162,7 +178,7 @@ const emptyIndex = (): WorkIndex => ({
   byKey: new Map(),
   byDueAt: [],
   groups: new Map(),
-  changedGroups: new Set(),
+  wokenGroups: new Map(),
 });
 
 function updateIndex(index: WorkIndex, row: Row, action: "add" | "delete"): void {
@@ -192,7 +208,6 @@ function updateIndex(index: WorkIndex, row: Row, action: "add" | "delete"): void
   updateList(group.byStart, byStart);
   if (group.bySerial.length > 0) index.groups.set(groupKey, group);
   else index.groups.delete(groupKey);
-  if (index.promoted !== undefined) index.changedGroups.add(groupKey);
 }
 
 /**

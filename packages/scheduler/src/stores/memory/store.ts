@@ -1,9 +1,15 @@
 import type { Instant } from "@mesh/input";
 import { earliest } from "../../model/collections.ts";
 import { storedState } from "../../model/job-state.ts";
-import { dueAtOf, isActive, isBlocked, isRequestedRun, leaseEndOf } from "../../model/phase.ts";
+import {
+  dueAtOf,
+  isActive,
+  isBlocked,
+  isLeased,
+  isRequestedRun,
+  leaseEndOf,
+} from "../../model/phase.ts";
 import type {
-  JobKey,
   JobRecord,
   JobWrite,
   LedgerRecord,
@@ -15,7 +21,7 @@ import type {
 import { BLOCKED_RUNS, KEPT_RUNS, keyText } from "../../model/records.ts";
 import { runKeysOf, withNames } from "../../model/schedule.ts";
 import { rewoundDelay, scheduleWokenBy } from "../../model/writes.ts";
-import { type Exchange, type ExchangeRequest, storedFlags } from "../exchange.ts";
+import { type Exchange, storedFlags } from "../exchange.ts";
 import { emitter, type NewsListener, notificationsOf, type Topic } from "../notifications.ts";
 import { NO_REQUESTS } from "../requests.ts";
 import { type InternalStore, LOCAL_CLOCK } from "../store.ts";
@@ -28,19 +34,16 @@ import { forget, retentionMethods } from "./retention.ts";
 import { dueBy, type Tables } from "./tables.ts";
 import { memoryWaits, noticeWrite } from "./waits.ts";
 
-export interface MemoryStore extends InternalStore {
-  /**
-   * For tests on a virtual clock: returns the Jobs that a claim would take now, without claiming
-   * them. They are then claimed before other Jobs of the same priority and due time, because a
-   * clock that stands still cannot show that a retry became due after them.
-   */
-  beginRound(request: ExchangeRequest): Promise<readonly JobKey[]>;
-}
-
-/** Builds a store in memory. It ignores a caller's transaction. */
-export function createMemoryStore(now: () => Instant): MemoryStore {
+/**
+ * Builds a store in memory. It ignores a caller's transaction. A clock that `standsStill` while
+ * handlers run cannot show that a retry became due after the other due Jobs, so the store then
+ * keeps that order itself.
+ */
+export function createMemoryStore(now: () => Instant, { standsStill = false } = {}): InternalStore {
   const tables: Tables = {
     jobs: jobTable(),
+    goesLast: ({ before, next, keepsPlace }) =>
+      standsStill && !keepsPlace && isLeased(before) && next?.dueAt === now(),
     data: new Map(),
     edges: new Map(),
     watched: new Set(),
@@ -94,24 +97,18 @@ function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: New
     for (const topic of notificationsOf(written)) notify(topic);
     return written.map(({ before }) => keyOf(before));
   };
-  const { flow, insertJobs, ...claims } = memoryFlow({ jobs, ...tables }, now, notify, saveJobs);
+  const { flow, insertJobs, claim } = memoryFlow({ jobs, ...tables }, now, notify, saveJobs);
   const waitingWorks: InternalStore["waitingWorks"] = async () =>
     [...jobs.indexes].flatMap(([work, { byDueAt }]) =>
       byDueAt[0] === undefined ? [] : [{ work, since: byDueAt[0].dueAt }],
     );
-  const beginRound: MemoryStore["beginRound"] = async (request) => {
-    const next = await claims.preview(request);
-    for (const job of next) jobs.favor(keyText(job));
-    return next;
-  };
   const exchange: Exchange = async (request) => {
     const stored = storedFlags(request.writes, await saveJobs(request.writes));
-    const claimed = await claims.claim(request);
+    const claimed = await claim(request);
     if (claimed.queues.some(({ wakes = [] }) => wakes.length > 0)) notify("jobs");
     return { stored, ...claimed };
   };
   return {
-    beginRound,
     flow,
     monitor: memoryMonitor({ jobs, ...tables }, flow, now),
     insertJobs,
@@ -145,7 +142,7 @@ function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: New
       for (const job of kept) jobs.set(keyText(job), { ...job, dueAt: now() + leaseMs });
       return kept.map(keyOf);
     },
-  } satisfies Partial<MemoryStore>;
+  } satisfies Partial<InternalStore>;
 }
 
 const isUnchanged = (read: JobRecord, stored: JobRecord | undefined): boolean =>
@@ -153,7 +150,8 @@ const isUnchanged = (read: JobRecord, stored: JobRecord | undefined): boolean =>
   stored.createdAt === read.createdAt &&
   (stored.worker === read.worker || !stored.worker || !read.worker);
 
-function writeJob(tables: Tables, { before, next, final, followUp }: JobWrite): boolean {
+function writeJob(tables: Tables, write: JobWrite): boolean {
+  const { before, next, final, followUp } = write;
   const { jobs, ledger } = tables;
   const key = keyText(before);
   if (!isUnchanged(before, jobs.get(key))) return false;
@@ -161,7 +159,7 @@ function writeJob(tables: Tables, { before, next, final, followUp }: JobWrite): 
     return false;
   noticeWrite(tables, before, next);
   if (followUp !== undefined) jobs.set(keyText(followUp), followUp);
-  if (next !== undefined) jobs.set(key, next);
+  if (next !== undefined) jobs.set(key, next, tables.goesLast(write));
   else {
     jobs.delete(key);
     removeJobData(tables, before);

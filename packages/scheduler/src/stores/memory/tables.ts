@@ -1,11 +1,13 @@
 import type { Instant } from "@mesh/input";
-import type { LedgerRecord, ScheduleRecord } from "../../model/records.ts";
+import type { JobWrite, LedgerRecord, ScheduleRecord } from "../../model/records.ts";
 import type { Edge, EdgeState, JobDataEntry } from "../job-data.ts";
 import type { Notice } from "../waits.ts";
 import type { JobTable } from "./job-table.ts";
 
 export interface Tables {
   readonly jobs: JobTable;
+  /** Whether the write queues its Job behind the others of the same priority and due time. */
+  readonly goesLast: (write: JobWrite) => boolean;
   /** Each Job's entries, such as steps and messages: by `keyText`, then by kind and name. */
   readonly data: Map<string, Map<string, JobDataEntry>>;
   readonly edges: Map<string, Edge & { finalStatus?: EdgeState["status"] }>;

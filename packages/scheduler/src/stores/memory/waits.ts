@@ -97,13 +97,7 @@ export function memoryWaits(
       return true;
     },
     progress: async (parent, calls) =>
-      new Map(
-        calls.map((call) => {
-          const all = childrenOf(parent, (own) => own === call);
-          const hasFailed = all.some((child) => hasEnded(child) && child.status !== "succeeded");
-          return [call, { hasUnfinished: !all.every(hasEnded), hasFailed }];
-        }),
-      ),
+      new Map(calls.map((call) => [call, jobs.progressOf(parent, call)])),
     async children(parent, call, maxBytes) {
       const deleted = deletedOf(parent, deletedChildrenOf(call)).map(rowOfDeleted);
       const all = [...childrenOf(parent, (own) => own === call), ...deleted];
