@@ -1,4 +1,4 @@
-import { sameTreesContract } from "../test/contracts/same-trees.ts";
+import { MANY_QUEUES, sameTreesContract } from "../test/contracts/same-trees.ts";
 import { postgresStore } from "../test/support/internal-stores.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
@@ -10,4 +10,4 @@ const newStore = () => {
 
 // The groups of a forest do not compete: to save a write, PostgreSQL may let a group that has run
 // empty keep its place in the round-robin, which the other stores do not.
-sameTreesContract("PostgreSQL", { newStore, groups: [[undefined], ["x"]], defaultRuns: 5 });
+sameTreesContract("PostgreSQL", { newStore, shapes: MANY_QUEUES, defaultRuns: 5 });

@@ -1,8 +1,8 @@
-import { sameTreesContract } from "./contracts/same-trees.ts";
+import { MANY_GROUPS, MANY_QUEUES, sameTreesContract } from "./contracts/same-trees.ts";
 import { sqliteStore } from "./support/internal-stores.ts";
 
 sameTreesContract("SQLite", {
   newStore: () => sqliteStore(":memory:"),
-  groups: [[undefined, undefined, "x", "y"]],
+  shapes: [...MANY_QUEUES, MANY_GROUPS],
   defaultRuns: 15,
 });

@@ -1,6 +1,7 @@
 // What a handler or a hook does to other Jobs has the same effect on the test scheduler as on a
 // real one with one slot.
 import { once } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { createScheduler, defineWork, type HandlerContext, type Scheduler } from "../src/index.ts";
 import { createTestScheduler, memoryStore } from "../src/testing.ts";
@@ -164,6 +165,22 @@ describe.each(["real", "test"])("on the %s scheduler with one slot", (kind) => {
     await scheduler.enqueue({ work: "root" });
     await run();
     expect(log).toEqual(["a1", "a2"]);
+  });
+
+  it("a parent learns of the child that failed first", async () => {
+    const leaf = async (): Promise<void> => {
+      await sleep(2);
+      throw new Error("the card was declined");
+    };
+    const jobs = IDS.map((id, priority) => ({ work: "leaf", id, priority }));
+    const root = defineWork({
+      queue: "leaf",
+      handler: ({ children }) => children("cards", jobs).catch((error) => error.childId),
+    });
+    const { scheduler, run } = schedulerOf(kind, { work: { leaf, root } });
+    await scheduler.enqueue({ work: "root", id: "root", priority: -1 });
+    await run();
+    expect(await scheduler.job("root")).toMatchObject({ result: "b2" });
   });
 
   it.each([0, 1])("a child that cancels the Job %i above its parent is aborted", async (depth) => {

@@ -17,7 +17,7 @@ const LEASE_MS = 100 * 365 * 86_400_000;
 /** The most attempts of a pass. The rest of a pass reads all Jobs, so it cannot follow each one. */
 const PASS_ATTEMPTS = 100;
 
-/** Its timers never fire, so a worker does only what its caller asks, and keeps no process alive. */
+/** Its timers never fire, so a worker does only what it is asked, and keeps no process alive. */
 const stoppedClock: Clock = {
   elapsed: () => 0,
   after: () => () => undefined,
@@ -70,7 +70,7 @@ async function runJobs(
   let aborting: Promise<unknown> = Promise.resolve();
   const watch = ({ type }: SchedulerEvent): void => {
     hasChanged ||= type === "job.failed" || type === "job.cancelled";
-    // In place of a notification, so that a handler sees the cancellation of its Job or an ancestor.
+    // Replaces the notification that aborts a handler whose Job or ancestor is cancelled.
     if (type === "job.cancelled")
       aborting = inNeutralContext(() => followAllNotices(runtime).then(worker.renewSoon));
   };

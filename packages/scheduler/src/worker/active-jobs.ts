@@ -225,7 +225,7 @@ async function storeEnding(
   if (queue.report?.isLimited) worker.wakeQueue(queue.name);
 }
 
-/** Stores how an attempt ended, and frees its slot once the effects on other Jobs are stored too. */
+/** Stores how an attempt ended, and frees its slot once its effects on other Jobs are stored. */
 async function storeAndCatchUp(
   worker: WorkerState,
   attempt: Running,

@@ -40,19 +40,32 @@ interface Forest {
   readonly limits: readonly object[];
 }
 
-/** The groups that the Jobs of one forest may have. */
-type Groups = readonly Tree["group"][];
+/** The handlers and groups that the Jobs of one forest may have. */
+interface Shape {
+  readonly works: readonly Tree["work"][];
+  readonly groups: readonly Tree["group"][];
+}
+
+/**
+ * A group that has run empty keeps its turn until a claim visits its queue, which a poll can do at
+ * any time. So groups compete only in forests with one queue.
+ */
+export const MANY_QUEUES: readonly Shape[] = [
+  { works: WORKS, groups: [undefined] },
+  { works: WORKS, groups: ["x"] },
+];
+export const MANY_GROUPS: Shape = { works: ["a"], groups: [undefined, "x", "y"] };
 
 const plainActions: fc.Arbitrary<Action> = fc.record({
   kind: fc.constantFrom("step", "code"),
   failures: fc.constantFrom(0, 0, 0, 1, 2),
 });
 
-function trees(groups: Groups, depth: number): fc.Arbitrary<Tree> {
+function trees(shape: Shape, depth: number): fc.Arbitrary<Tree> {
   const childActions = (): fc.Arbitrary<Action> =>
     fc.record({
       kind: fc.constant("children"),
-      jobs: fc.array(trees(groups, depth + 1), { minLength: 1, maxLength: 4 - depth }),
+      jobs: fc.array(trees(shape, depth + 1), { minLength: 1, maxLength: 4 - depth }),
       onFailure: fc.constantFrom("Fail", "Fail", "Continue"),
       isCaught: fc.boolean(),
     });
@@ -61,9 +74,9 @@ function trees(groups: Groups, depth: number): fc.Arbitrary<Tree> {
     ? fc.oneof(plainActions, { arbitrary: childActions(), weight: weight ** 2 })
     : plainActions;
   return fc.record({
-    work: fc.constantFrom(...WORKS),
+    work: fc.constantFrom(...shape.works),
     priority: fc.constantFrom(0, 0, 0, 1, -1),
-    group: fc.constantFrom(...groups),
+    group: fc.constantFrom(...shape.groups),
     backoffLimit: fc.constantFrom(0, 1),
     actions: fc.array(actions, { minLength: Number(depth === 0), maxLength: 2 }),
   });
@@ -76,9 +89,9 @@ const limits = fc.constantFrom<object[]>(
   { concurrency: { global: 2, perGroup: 1 } },
 );
 
-const forests = (groups: Groups): fc.Arbitrary<Forest> =>
+const forests = (shape: Shape): fc.Arbitrary<Forest> =>
   fc.record({
-    roots: fc.array(trees(groups, 0), { minLength: 1, maxLength: 2 }),
+    roots: fc.array(trees(shape, 0), { minLength: 1, maxLength: 2 }),
     limits: fc.tuple(limits, limits, fc.oneof(limits, fc.constant({ queue: "a" }))),
   });
 
@@ -133,6 +146,8 @@ async function onWorker(forest: Forest, store: Store) {
   const work = workOf(forest, log, () => sleep(2));
   const scheduler = createScheduler({ store, work, onEvent() {} });
   try {
+    // Stores the queues before the first Job, as the test scheduler does.
+    await scheduler.runDue();
     await scheduler.enqueueMany(jobsOf(forest.roots, "root"));
     await scheduler.start({ concurrency: 1, prefetch: false });
     for (;;) {
@@ -168,12 +183,11 @@ const DECLINED_CARD: Forest = {
 interface Subject {
   /** Returns an empty store for each forest. */
   readonly newStore: () => Store;
-  /** Each forest takes its groups from one of these lists. */
-  readonly groups: readonly Groups[];
+  readonly shapes: readonly Shape[];
   readonly defaultRuns: number;
 }
 
-export function sameTreesContract(name: string, { newStore, groups, defaultRuns }: Subject): void {
+export function sameTreesContract(name: string, { newStore, shapes, defaultRuns }: Subject): void {
   const numRuns = Number(process.env.FC_RUNS ?? defaultRuns);
   const timeout = 120_000 + numRuns * 2_000;
 
@@ -184,7 +198,7 @@ export function sameTreesContract(name: string, { newStore, groups, defaultRuns 
   });
 
   it(`${name}: a worker with one slot runs what the test scheduler runs`, { timeout }, async () => {
-    const property = fc.asyncProperty(fc.oneof(...groups.map(forests)), async (forest) => {
+    const property = fc.asyncProperty(fc.oneof(...shapes.map(forests)), async (forest) => {
       const [virtual, real] = [await onTestScheduler(forest), await onWorker(forest, newStore())];
       // The report of a property has no diff.
       const logs = `the test scheduler: ${virtual.log.join(", ")}\na worker: ${real.log.join(", ")}\n`;

@@ -129,8 +129,8 @@ export function pickOperations(
 
 /**
  * Appends groups to the round-robin in the order of the SQL stores: first those that a write has
- * woken, and then any other with a due Job, in the enqueue order of those Jobs. If the clock has not
- * moved since the last call, only a parked group can be such another one.
+ * woken, and then any other with a due Job, in the enqueue order of those Jobs. If the clock has
+ * not moved since the last call, only a parked group can be such another one.
  */
 function promoteTurns(
   indexes: readonly WorkIndex[],

@@ -17,6 +17,8 @@ export interface JobTable {
   /** With `goesLast`, claims take the Job after the others of the same priority and due time. */
   set(key: string, job: JobRecord, goesLast?: boolean): void;
   delete(key: string): void;
+  /** The same, in the order of their last writes. */
+  childrenByWrite(parent: JobKey): readonly JobRecord[];
   /** Whether any child of this `children` call is unfinished, and whether any has not succeeded. */
   progressOf(parent: JobKey, call: string): ChildrenFacts;
   /** The children of a Job, in enqueue order. */
@@ -33,6 +35,8 @@ export interface Row extends QueuePosition {
   readonly serial: number;
   /** The tie-breaker of the start order. It equals `serial`, unless the Job goes last. */
   readonly seq: number;
+  /** The position of the Job's last write among all writes. */
+  readonly written: number;
 }
 
 /** The Jobs of one handler that are queued or on a worker. */
@@ -45,7 +49,7 @@ export interface WorkIndex {
   readonly byDueAt: Row[];
   /** Each group's queued Jobs, both in enqueue order and in start order. */
   readonly groups: Map<string, { readonly bySerial: Row[]; readonly byStart: Row[] }>;
-  /** The groups that a write has woken since the last `promoteTurns`, each with its rank in time. */
+  /** The groups that a write has woken since the last `promoteTurns`, with their order. */
   readonly wokenGroups: Map<string, number>;
   /** The round-robin of groups that `promoteTurns` last updated from this index, and when. */
   promoted?: { readonly turns: ReadonlySet<string>; readonly at: Instant };
@@ -114,6 +118,10 @@ export function jobTable(): JobTable {
     hasUnfinishedChildren: (run) => [...runsOfChildren.values()].includes(keyText(run)),
     childrenOf: (parent) =>
       Array.from(families.get(keyText(parent)) ?? [], (key) => jobs.get(key) as JobRecord),
+    childrenByWrite: (parent) =>
+      Array.from(families.get(keyText(parent)) ?? [], (key) => rows.get(key) as Row)
+        .sort((a, b) => a.written - b.written)
+        .map(({ job }) => job),
     progressOf: (parent, call) => ({
       hasUnfinished: counts.unfinished.has(callKey(parent, call)),
       hasFailed: counts.failed.has(callKey(parent, call)),
@@ -123,8 +131,9 @@ export function jobTable(): JobTable {
       if (parent) families.set(parent, (families.get(parent) ?? new Set<string>()).add(key));
       const serial = rows.get(key)?.serial ?? nextSerial++;
       const priority = job.flow?.priority ?? 0;
-      const seq = goesLast ? nextSerial++ : serial;
-      replace(key, { job, serial, seq, priority, dueAt: job.dueAt ?? Infinity });
+      const written = nextSerial++;
+      const seq = goesLast ? written : serial;
+      replace(key, { job, serial, seq, written, priority, dueAt: job.dueAt ?? Infinity });
       jobs.set(key, job);
     },
     delete(key) {

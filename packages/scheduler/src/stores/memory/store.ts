@@ -36,8 +36,8 @@ import { memoryWaits, noticeWrite } from "./waits.ts";
 
 /**
  * Builds a store in memory. It ignores a caller's transaction. A clock that `standsStill` while
- * handlers run cannot show that a retry became due after the other due Jobs, so the store then
- * keeps that order itself.
+ * handlers run cannot show that a retry became due after the other Jobs, or which child ended
+ * first, so the store then keeps those orders itself.
  */
 export function createMemoryStore(now: () => Instant, { standsStill = false } = {}): InternalStore {
   const tables: Tables = {
@@ -74,7 +74,7 @@ export function createMemoryStore(now: () => Instant, { standsStill = false } = 
     requests: NO_REQUESTS,
     ...ofJobs,
     jobData: memoryJobData(tables, ofJobs.saveJobs),
-    ...memoryWaits(tables, { now, loadJobs: ofJobs.loadJobs }, () => notify("jobs")),
+    ...memoryWaits(tables, { now, loadJobs: ofJobs.loadJobs }, () => notify("jobs"), standsStill),
     ...scheduleMethods(tables, now, notify),
     manage: memoryManage(tables),
     ...listMethods(tables),

@@ -3,7 +3,7 @@ import { sumOf } from "../../model/collections.ts";
 import { parentOf } from "../../model/job-state.ts";
 import { dueAtOf } from "../../model/phase.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../../model/records.ts";
-import { summarizeChild } from "../child-summaries.ts";
+import { type ChildSummary, summarizeChild } from "../child-summaries.ts";
 import type { Edge, JobDataEntry } from "../job-data.ts";
 import {
   DELETED_CHILD,
@@ -32,6 +32,7 @@ export function memoryWaits(
   tables: Tables,
   { now, loadJobs }: Pick<InternalStore, "now" | "loadJobs">,
   notify: () => void,
+  standsStill: boolean,
 ): Pick<InternalStore, "waits" | "mailbox"> {
   const { jobs, data, watched, notices } = tables;
   const entryOf = (job: JobKey, kind: string, name: string): JobDataEntry | undefined =>
@@ -46,6 +47,15 @@ export function memoryWaits(
     [...(data.get(keyText(parent))?.values() ?? [])].filter(
       ({ kind, name }) => kind === "outcome" && name.startsWith(prefix),
     );
+  /** Adds a fraction of a millisecond to each end, so that a parent sees which came first. */
+  const inEndOrder = (parent: JobKey, rows: readonly ChildSummary[]): readonly ChildSummary[] => {
+    const all = jobs.childrenByWrite(parent);
+    const fractions = new Map(all.map(({ id }, i) => [id, i / all.length / 2]));
+    return rows.map((row) => ({
+      ...row,
+      endedAt: row.endedAt === undefined ? undefined : row.endedAt + (fractions.get(row.id) ?? 0),
+    }));
+  };
   const mailbox: Mailbox = {
     async send(key, message) {
       const [job, name] = [jobs.get(keyText(key)), entryNameOf(message)];
@@ -103,7 +113,8 @@ export function memoryWaits(
       const all = [...childrenOf(parent, (own) => own === call), ...deleted];
       const bytes = sumOf(all, ({ result }) => result?.length ?? 0);
       const rows = bytes <= maxBytes ? all : all.map((child) => ({ ...child, result: undefined }));
-      return { rows: rows.map(summarizeChild), bytes };
+      const summaries = rows.map(summarizeChild);
+      return { rows: standsStill ? inEndOrder(parent, summaries) : summaries, bytes };
     },
     withChildren: async (keys) =>
       keys.filter((key) => jobs.childrenOf(key).length + deletedOf(key, DELETED_CHILD).length > 0),
