@@ -56,7 +56,15 @@ const IS_LAST_ATTEMPT: PropertyDescriptor = {
   },
 };
 
-type Functions = Pick<HandlerContext, (typeof FUNCTIONS)[number]>;
+type Functions = Pick<
+  HandlerContext,
+  | (keyof Calls & keyof HandlerContext)
+  | keyof HandlerCalls
+  | "progress"
+  | "log"
+  | "snooze"
+  | "complete"
+>;
 
 function functionsOf(handle: ContextHandle): Functions {
   const tools = (): Tools => {
@@ -98,54 +106,16 @@ function enqueueFrom<Result>(
   return duringFailover(handle, () => send(repeatable));
 }
 
-const FUNCTIONS = [
-  "step",
-  "children",
-  "receive",
-  "enqueue",
-  "enqueueMany",
-  "progress",
-  "log",
-  "snooze",
-  "complete",
-] as const;
-
-const INHERITED: object = /* @__PURE__ */ inheritedFunctions();
-
-function inheritedFunctions(): object {
-  const prototype = {};
-  for (const name of FUNCTIONS) {
-    Object.defineProperty(prototype, name, {
-      get(this: WithHandle): unknown {
-        return functionsOf(this[HANDLE])[name];
-      },
-      set(this: object, value: unknown): void {
-        Object.defineProperty(this, name, {
-          value,
-          enumerable: true,
-          writable: true,
-          configurable: true,
-        });
-      },
-    });
-  }
-  return prototype;
-}
-
 export const attemptNumber = (record: JobRecord): number =>
   record.history === undefined ? 1 : currentTask(readJob(record)).restartCount + 1;
 
-/**
- * Builds the argument of a handler. With `ownsFunctions`, as for a definition, `step` and the other
- * functions are own properties, which survive `{ ...context }`. Otherwise they are inherited,
- * because existing programs clone the context, and functions cannot be cloned.
- */
-export function contextOf(handle: ContextHandle, ownsFunctions: boolean): HandlerContext {
+/** Builds the argument of a handler. */
+export function contextOf(handle: ContextHandle): HandlerContext {
   const { record } = handle.attempt;
   const { scheduledAt, standsFor } = factsOf(record);
-  const context: { -readonly [K in keyof HandlerContext]: HandlerContext[K] } = ownsFunctions
-    ? functionsOf(handle)
-    : Object.create(INHERITED);
+  const context = functionsOf(handle) as {
+    -readonly [K in keyof HandlerContext]: HandlerContext[K];
+  };
   context.input = decodeInput(handle.spec).input;
   context.id = record.id;
   context.runId = runIdOf(record);

@@ -25,8 +25,7 @@ export function runHandler(
 ): void {
   const { record } = handle.attempt;
   const around = handle.runtime.telemetry?.around;
-  const isOfDefinition = isDefinition(handler);
-  const context = contextOf(handle, isOfDefinition);
+  const context = contextOf(handle);
   const own = ownFunctions.get(handler);
   handle.watcher = watcherOf(own ?? handler, record);
   const call = (): unknown => (handler as Handler<unknown>)(context);
@@ -64,7 +63,7 @@ export function runHandler(
         const message = `the handler returned an Observable: ${helpFor("Observable")}`;
         return end(failureOf(new PermanentError(message)));
       }
-      const checked = isOfDefinition ? parseResult(handle, value) : undefined;
+      const checked = parseResult(handle, value);
       if (checked) return checked.then((json) => end({ ...SUCCESS, result: json }));
       return end(successOf(handle, value));
     },
@@ -112,10 +111,6 @@ function failureOf(error: unknown): AttemptEnding {
 
 /** The user's own function inside each composed handler. */
 const ownFunctions = /* @__PURE__ */ new WeakMap<Handler, object>();
-const ofDefinitions = /* @__PURE__ */ new WeakSet<Handler>();
-
-/** Whether the handler was composed from a definition. */
-const isDefinition = (handler: Handler): boolean => ofDefinitions.has(handler);
 
 /** Composes a handler: the middleware, outermost first, then input validation, then the handler. */
 export function composeHandler(given: AnyHandler, shared: readonly Middleware[]): Handler<unknown> {
@@ -160,6 +155,5 @@ export function composeHandler(given: AnyHandler, shared: readonly Middleware[])
   const composed: Handler<unknown> = (context) =>
     isDirect ? enter(context as JobContext) : runFrom(0, context as JobContext);
   ownFunctions.set(composed, definition.handler);
-  if (!isPlain) ofDefinitions.add(composed);
   return composed;
 }

@@ -5,7 +5,6 @@ import { createHash } from "node:crypto";
 import { explainJobReason } from "@mesh/jobs";
 import { type ErrorPart, splitError, withRootCause } from "@mesh/views";
 import type { WorkState } from "./job-state.ts";
-import { messageOf, statusOf } from "./thrown.ts";
 
 const MAX_LENGTH = 300;
 /** A stored message is cut at a byte limit, so its end depends on the length of its ids. */
@@ -33,15 +32,6 @@ export function lastErrorOf(
   const reason = task?.failureReason ?? (task?.exitCode ? undefined : job?.reason);
   const line = reason ? explainJobReason(reason) : `exit code ${task?.exitCode ?? "unknown"}`;
   return { line, pattern: line };
-}
-
-/** Whether two thrown values would be in one group, or both have the status 429. Never throws. */
-export function isSameError(a: unknown, b: unknown): boolean {
-  // The text of a 429 often names the request that was refused.
-  const [first, second] = [a, b].map((error) =>
-    statusOf(error) === 429 ? "429" : patternOf(splitError(messageOf(error)), ""),
-  );
-  return first === second;
 }
 
 /** Replaces a schedule's key where it is a whole word. A number that is left is a status code. */

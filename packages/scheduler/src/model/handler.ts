@@ -4,10 +4,7 @@ import type { WorkSpec } from "./job-state.ts";
 import type { JobRecord } from "./records.ts";
 import type { Stored } from "./values.ts";
 
-/**
- * The argument of a handler. In a plain function, `{ ...context }` does not copy calls such as
- * `step` and `log`: pass on the context itself, or use a definition.
- */
+/** The argument of a handler. */
 export interface WorkContext<Input = unknown> {
   readonly input: Input;
   /** The id of the Job, with its namespace unless that is `default`. A later Job can reuse it. */
@@ -43,7 +40,7 @@ export interface JobContext<Input = unknown> extends WorkContext<Input> {
   readonly group?: string | undefined;
   /**
    * Runs `run` and stores its result. Later attempts get that result without running it.
-   * A result that is too large or not data throws a `PermanentError`, and `run` is not repeated. A
+   * A result that is too large or not data fails the Job, and `run` is not repeated. A
    * step that returns `snooze(…)` stays unfinished. No step starts once the signal is aborted.
    */
   readonly step: <T>(
@@ -154,9 +151,8 @@ export interface WorkDefinition<Input = unknown, Result = unknown, Given = Input
   /** Runs inside the scheduler's own middleware. */
   readonly middleware?: readonly Middleware[] | undefined;
   /**
-   * The classes of errors that steps throw and the handler catches, and of their causes. After a
-   * wait or an interruption, such a step throws a copy instead of running again. The classes of
-   * JavaScript and Mesh need no entry.
+   * The classes that the handler tests a step's error for, or those of its causes. In a later run a
+   * failed step throws a copy, which has only a listed class, or one of JavaScript or Mesh.
    */
   readonly errors?: readonly (abstract new (...values: never[]) => unknown)[] | undefined;
   /**

@@ -4,8 +4,10 @@
 import { JobSpecError } from "@mesh/jobs";
 import { isPrivateField, OMITTED, withoutCredentials } from "./credentials.ts";
 import { ChildFailedError, PermanentError, StoreError } from "./errors.ts";
+import { type ErrorClass, onInstanceTest } from "./instance-tests.ts";
+import { headlineOf } from "./thrown.ts";
 
-export type ErrorClass = abstract new (...values: never[]) => unknown;
+export type { ErrorClass };
 
 /** JSON. An array is a value with its type; a field is its key, value and enumerability. */
 export type Encoded =
@@ -19,8 +21,8 @@ export type Encoded =
   | readonly ["map", readonly Encoded[], "Headers"]
   | readonly ["instance", string, readonly Field[], LostClass?];
 
-/** The class of a nested object that was not listed, and its methods. */
-type LostClass = readonly [name: string, methods: readonly string[]];
+/** A class that was not listed, its methods, and its base classes that were not listed either. */
+type LostClass = readonly [name: string, methods: readonly string[], bases?: readonly string[]];
 
 type Field = readonly [key: string | readonly [symbol: string], Encoded, isEnumerable: boolean];
 
@@ -60,35 +62,30 @@ export function errorClasses(
   ]);
 }
 
-export interface ErrorCopy {
-  readonly error: Encoded;
-  /** What a later run gets wrong, and the fix. It continues "the step has failed, and". */
-  readonly flaw?: string | undefined;
-  /** Set if `error` only holds the place of an error that could not be copied. */
-  readonly isMissing?: true;
+/** What a handler has asked of a stored error, and the copy may lack. */
+export interface Flaw {
+  /** What is missing, and the fix. It continues "the step failed in an earlier run, and". */
+  readonly text: string;
+  /** False if the handler may not depend on it, as when it only prints the error. */
+  readonly isCertain?: boolean;
 }
 
-/** No release knows the class of this copy, so each runs the step again. */
-export const noCopy = (reason: string): ErrorCopy => ({
-  error: ["instance", "", []],
-  flaw: `runs again after a wait or an interruption, because ${reason}`,
-  isMissing: true,
-});
-
-/** A copy without credentials. Never throws. */
-export function copyError(thrown: unknown, classes: ErrorClasses): ErrorCopy {
-  const fixOf = (type: string): string => `the class ${type}: add errors: [${type}] to defineWork`;
+/** A copy without credentials. That of a huge or unreadable error is its text. Never throws. */
+export function copyError(thrown: unknown, classes: ErrorClasses): Encoded {
   try {
-    const type = unknownClassOf(thrown, classes);
-    if (type) return noCopy(`its error has ${fixOf(type)}`);
-    const { error, lostClass } = encodeError(thrown, classes);
-    if (JSON.stringify(error).length > MAX_BYTES)
-      return noCopy(`its error has over ${MAX_BYTES / 1024} KiB: throw a smaller one`);
-    return { error, flaw: lostClass && `a cause of its stored error loses ${fixOf(lostClass)}` };
+    const copy = encodeError(thrown, classes);
+    if (JSON.stringify(copy).length <= MAX_BYTES) return copy;
   } catch {
     // A handler can throw any value, such as a revoked proxy.
-    return noCopy("its error cannot be read: throw an Error");
   }
+  return ["instance", "", [["message", headlineOf(thrown).message.slice(0, 1_000), false]]];
+}
+
+/** Stands for an error that format 8 did not copy. `reason` may name its class. */
+export function missingError(reason = ""): Encoded {
+  const name = /the class (\S+):/.exec(reason)?.[1];
+  const fields: readonly Field[] = [["message", "the error of this step was not stored", false]];
+  return name ? ["instance", "", fields, [name, []]] : ["instance", "", fields];
 }
 
 /** The name of the thrown value's class, if that cannot be replayed. */
@@ -102,10 +99,9 @@ function unknownClassOf(thrown: unknown, classes: ErrorClasses): string | undefi
     : type.name || "without a name";
 }
 
-/** A nested instance of an unknown class gets its nearest known class. Cycles are cut. */
-function encodeError(thrown: unknown, classes: ErrorClasses) {
+/** An instance of an unknown class gets its nearest known class. Cycles are cut. */
+function encodeError(thrown: unknown, classes: ErrorClasses): Encoded {
   let count = 0;
-  let lostClass: string | undefined;
   /** `hidden` counts the levels from a private field down to the value, and is 0 outside one. */
   const encode = (
     value: unknown,
@@ -134,16 +130,14 @@ function encodeError(thrown: unknown, classes: ErrorClasses) {
     if (value instanceof Set) return ["set", [...value].map((item) => inner(item))];
     if (value instanceof Map) return ["map", entries()];
     if (fieldOf(value, Symbol.toStringTag) === "Headers") return ["map", entries(), "Headers"];
-    if (hidden === 0 && (key === "cause" || value instanceof Error))
-      lostClass ??= unknownClassOf(value, classes);
     const name = listedNameOf(value, classes) ?? nearestKnown(classOf(value), classes);
-    const fields = fieldsOf(value, name).map(
+    const lost = hidden === 0 ? lostClassOf(value, classes) : undefined;
+    const fields = fieldsOf(value, name, lost?.getters).map(
       ([own, field, isEnumerable]): Field => [own, inner(field, `${own}`), isEnumerable],
     );
-    const lost = hidden === 0 ? lostClassOf(value, classes) : undefined;
-    return lost ? ["instance", name, fields, lost] : ["instance", name, fields];
+    return lost ? ["instance", name, fields, lost.type] : ["instance", name, fields];
   };
-  return { error: encode(thrown, "", [], 0), lostClass };
+  return encode(thrown, "", [], 0);
 }
 
 /** Any option of a command can be a secret. */
@@ -154,14 +148,24 @@ const withoutOptions = (text: string, field: string): string =>
 const maskedBytes = (bytes: Buffer): Buffer =>
   Buffer.from(withoutCredentials(bytes.toString("latin1")), "latin1");
 
-function lostClassOf(value: object, classes: ErrorClasses): LostClass | undefined {
+/** What the copy of an instance loses with its class. An error's getters are copied as fields. */
+function lostClassOf(value: object, classes: ErrorClasses) {
   const name = unknownClassOf(value, classes);
   if (name === undefined) return undefined;
-  const methods = Object.entries(Object.getOwnPropertyDescriptors(Object.getPrototypeOf(value)))
-    // Printing or awaiting an object reads some methods without using it.
-    .filter(([key]) => !(key in Object.prototype) && key !== "toJSON" && key !== "then")
-    .flatMap(([key, member]) => (typeof member.value === "function" ? key : []));
-  return methods.length > 0 ? [name, methods] : undefined;
+  const [names, methods, getters]: [string[], string[], string[]] = [[], [], []];
+  let prototype: object | null = Object.getPrototypeOf(value);
+  for (; prototype; prototype = Object.getPrototypeOf(prototype)) {
+    const type = classOf(Object.create(prototype));
+    if (storedNameOf(type, classes)) break;
+    names.push(type.name);
+    for (const [key, member] of Object.entries(Object.getOwnPropertyDescriptors(prototype))) {
+      // Printing or awaiting an object reads some methods without using it.
+      if (key in Object.prototype || key === "toJSON" || key === "then") continue;
+      (typeof member.value === "function" ? methods : getters).push(key);
+    }
+  }
+  const type: LostClass = [name, methods, names.slice(1)];
+  return { type, getters: value instanceof Error ? getters : [] };
 }
 
 /** Handlers choose their path by a response's headers, and by fields such as `_tag` and `_data`. */
@@ -173,19 +177,16 @@ function isPrivate(field: string, value: unknown): boolean {
   return isPrivateField(field.replace(/^_+/, ""), value);
 }
 
-/**
- * Throws if a class is no longer known. No constructor of the caller's is run. `onFlaw` is
- * called when something is read that was not stored, with a text like that of `ErrorCopy.flaw`.
- */
+/** No constructor of the caller's is run. `onFlaw` is called when the handler meets a `Flaw`. */
 export function decodeError(
   encoded: Encoded,
   classes: ErrorClasses,
-  onFlaw: (flaw: string) => void,
+  onFlaw: (flaw: Flaw) => void,
 ): unknown {
   if (typeof encoded !== "object" || encoded === null) return encoded;
   const decode = (item: Encoded): unknown => decodeError(item, classes, onFlaw);
   const reportOmitted = (field: string): void =>
-    onFlaw(`its stored error omits ${field}, which may be a credential: do not read it`);
+    onFlaw({ text: `its stored error omits ${field}, which may be a credential: do not read it` });
   switch (encoded[0]) {
     case "undefined":
       return undefined;
@@ -212,7 +213,7 @@ export function decodeError(
       return Object.defineProperty(map, "get", { value: get, writable: true, configurable: true });
     }
     case "instance": {
-      const instance = emptyInstance(encoded[1], encoded[2], classes);
+      const instance = emptyInstance(encoded, classes, onFlaw);
       const define = (
         name: PropertyKey,
         value: unknown,
@@ -230,8 +231,8 @@ export function decodeError(
       const [type, methods = []] = encoded[3] ?? [];
       for (const method of methods.filter((name) => !(name in instance))) {
         const fix = "list that class in errors, unless it has private fields";
-        const flaw = `its stored error lacks the method ${method} of ${type}: ${fix}`;
-        define(method, undefined, false, () => onFlaw(flaw));
+        const text = `its stored error lacks the method ${method} of ${type}: ${fix}`;
+        define(method, () => onFlaw({ text, isCertain: true }), false);
       }
       for (const [key, field, enumerable] of encoded[2]) {
         const value = decode(field);
@@ -249,20 +250,46 @@ const hasOmission = (value: unknown): boolean =>
     ? value.some(hasOmission)
     : typeof value === "string" && value.includes(OMITTED);
 
-function emptyInstance(name: string, fields: readonly Field[], classes: ErrorClasses): object {
-  const type = classes.get(name);
-  if (type === undefined) throw new RangeError(`the class ${name} is not known`);
-  const textOf = (key: string): string => `${fields.find(([own]) => own === key)?.[1]}`;
+/** An instance of the stored class, or of a stand-in with its name that sees `instanceof`. */
+function emptyInstance(
+  [, name, fields, lost]: Extract<Encoded, readonly ["instance", ...unknown[]]>,
+  classes: ErrorClasses,
+  onFlaw: (flaw: Flaw) => void,
+): object {
+  const [lostName = name.replace("listed ", ""), , bases = []] = lost ?? [];
+  // A class may have been listed since, to repair a Job that failed for its lack.
+  const own = classes.get(lost ? `listed ${lostName}` : name);
+  const type = own ?? classes.get(name) ?? Error;
+  const textOf = (key: string): string => `${fields.find(([field]) => field === key)?.[1]}`;
   if (type === DOMException) return new DOMException(textOf("message"), textOf("name"));
   const isError = type === Error || type.prototype instanceof Error;
-  return Object.setPrototypeOf(isError ? new Error() : {}, type.prototype);
+  const instance: object = Object.setPrototypeOf(isError ? new Error() : {}, type.prototype);
+  if (name === "")
+    onFlaw({ text: "its error was too large or could not be stored: throw another" });
+  if (own || lostName === "") return instance;
+  const standIn = Object.defineProperty(() => {}, "name", { value: lostName });
+  Object.setPrototypeOf(
+    instance,
+    Object.create(type.prototype, { constructor: { value: standIn } }),
+  );
+  const fix = `add errors: [${lostName}] to defineWork`;
+  const text = `the handler depends on its class ${lostName}: ${fix}`;
+  onInstanceTest(instance, (tested) => {
+    if (![...classes.values()].includes(tested))
+      onFlaw({ text, isCertain: [lostName, ...bases].includes(tested.name) });
+  });
+  return instance;
 }
 
 /** The own fields, and what a getter or an unknown class provides of an error's usual ones. */
-function fieldsOf(value: object, className: string) {
+function fieldsOf(value: object, className: string, getters: readonly string[] = []) {
   // The `headers` of a response of Node.js are a getter that no loop finds.
   const usual = className === "Object" ? ["headers"] : ["name", "message", "code", "headers"];
-  const keys = new Set([...Reflect.ownKeys(value), ...usual.filter((key) => key in value)]);
+  const keys = new Set([
+    ...Reflect.ownKeys(value),
+    ...usual.filter((key) => key in value),
+    ...getters,
+  ]);
   // The fields of a `Response` are enumerable getters of its class.
   for (const key in value) keys.add(key);
   return [...keys].flatMap((key) => {

@@ -13,12 +13,20 @@ export function exitCodeOf(error: unknown, fallback = 1): number {
   }
 }
 
-/** The HTTP status of a thrown value, in the places where clients put it. */
-export const statusOf = (error: unknown): number | undefined =>
-  [error, fieldOf(error, "response"), fieldOf(error, "cause")]
-    .map(ownStatusOf)
-    .find((status) => status !== undefined);
+/** A thrown value with its `cause` and `errors`, at any depth. Never throws. */
+export function causesOf(error: unknown): ReadonlySet<unknown> {
+  const found = new Set([error]);
+  for (const one of found) {
+    const [cause, errors] = [fieldOf(one, "cause"), fieldOf(one, "errors")];
+    if (found.size > MAX_CAUSES) break;
+    if (cause !== undefined) found.add(cause);
+    for (const inner of Array.isArray(errors) ? errors : []) found.add(inner);
+  }
+  return found;
+}
 
+/** A getter can make up causes without end. */
+const MAX_CAUSES = 10_000;
 function ownStatusOf(holder: unknown): number | undefined {
   const status = fieldOf(holder, "status") ?? fieldOf(holder, "statusCode");
   return typeof status === "number" ? status : undefined;

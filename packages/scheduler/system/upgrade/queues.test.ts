@@ -1,39 +1,16 @@
 // The overrides and the ordered Jobs that 0.5.0 has stored, under the present rules of queues.
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import type { HandlerContext, Scheduler } from "@mesh/scheduler";
-import { describe, expect, it, onTestFinished } from "vitest";
-import { postgresFixture } from "../postgres-fixture.ts";
-import { buildRelease, buildWorkTree, type Release } from "./releases.ts";
+import type { HandlerContext } from "@mesh/scheduler";
+import { describe, expect, it } from "vitest";
+import { buildRelease, buildWorkTree } from "./releases.ts";
+import { sharedStore } from "./stores.ts";
 
 const current = await buildWorkTree();
 const lastRelease = await buildRelease("5172e100");
 
-function storesOf(kind: string) {
-  if (kind === "PostgreSQL") {
-    const { schema, newPool } = postgresFixture();
-    return (release: Release) => release.postgresStore(newPool({ max: 4 }), { schema });
-  }
-  const folder = mkdtempSync(join(tmpdir(), "mesh-queues-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  return (release: Release) => release.sqliteStore(join(folder, "jobs.db"));
-}
-
 describe.each(["PostgreSQL", "SQLite"])("a store of 0.5.0 on %s", (kind) => {
-  function setUp() {
-    const storeOf = storesOf(kind);
-    return (release: Release, work: object): Scheduler => {
-      const options = { store: storeOf(release), work, onEvent() {} };
-      const scheduler: Scheduler = release.createScheduler(options as never);
-      onTestFinished(() => scheduler.stop());
-      return scheduler;
-    };
-  }
-
   it("keeps an override that replaces all limits, and adds to it", async () => {
-    const connect = setUp();
+    const connect = sharedStore(kind);
     const sms = { rateLimit: { starts: 2, perSeconds: 60, perGroup: true }, handler() {} };
     const old = connect(lastRelease, { sms });
     await old.runDue();
@@ -52,7 +29,7 @@ describe.each(["PostgreSQL", "SQLite"])("a store of 0.5.0 on %s", (kind) => {
   });
 
   it("runs its Jobs without a group in order, and a waiting parent after its children", async () => {
-    const connect = setUp();
+    const connect = sharedStore(kind);
     const ended: string[] = [];
     async function handler({ id, input, children }: HandlerContext<string>) {
       const child = { work: "a", id: input, input: input === "child" ? "leaf" : undefined };

@@ -279,13 +279,13 @@ export function handlerContract(name: string, make: Make): void {
     it("keeps steps across a retry, which also releases the dependents", () =>
       expectRetryToRelease(3, make));
 
-    it("lets a function clone its context, and a definition copy it", async () => {
+    it("lets a function and a definition copy their context", async () => {
       const { run } = await setUp({
-        a: ({ signal: _, ...rest }) => structuredClone(rest),
+        a: (context) => ({ ...context }).step("s", () => 6),
         b: { handler: (context) => ({ ...context }).step("s", () => 7) },
       });
       expect([await run(), await run({ work: "b" })]).toMatchObject([
-        { status: "succeeded" },
+        { result: 6 },
         { result: 7 },
       ]);
     });

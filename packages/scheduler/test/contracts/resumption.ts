@@ -126,27 +126,24 @@ function errors(storeAt: StoreAt): void {
     }
   });
 
-  it("of an unlisted class lets its step run again, with a warning", async () => {
-    const { run, send, warnings } = await worldOf(storeAt, billing(new CardDeclined("declined")));
-    expect((await run())?.logs).toMatchObject([{ text: expect.stringContaining("errors: [") }]);
+  it("of an unlisted class keeps a handler that catches everything on its branch", async () => {
+    const { run, send, done, codes } = await worldOf(storeAt, billing(new CardDeclined("no")));
+    await run();
     await send(1, "shipped");
-    expect((await run())?.result).toBe("card");
-    expect(warnings).toMatchObject([
-      { code: "errorNotReplayed", message: expect.stringContaining("errors: [CardDeclined]") },
-    ]);
+    expect([(await run())?.result, done, codes()]).toEqual(["invoice", ["invoice at 0"], []]);
   });
 
-  it.each(["a retry", "a snooze"])("is not thrown again after %s", async (how) => {
+  it.each(["a retry", "a snooze"])("is thrown again after %s", async (how) => {
     const bill = billing(new Error("declined"));
     const handler: Handler = async (context, note) => {
       const paidBy = await bill(context, note);
-      if (paidBy === "card") return paidBy;
+      if (context.attempt + context.snoozes > 1) return paidBy;
       return how === "a snooze" ? context.snooze({ seconds: 0 }) : Promise.reject(new Error("no"));
     };
-    const { run, send } = await worldOf(storeAt, handler, { job: { backoffLimit: 1 } });
+    const { run, send, done } = await worldOf(storeAt, handler, { job: { backoffLimit: 1 } });
     await run();
     await send(1, "shipped");
-    expect((await run())?.result).toBe("card");
+    expect([(await run())?.result, done]).toEqual(["invoice", ["invoice at 0"]]);
   });
 
   it("is thrown again after the loss of a worker", async () => {
@@ -327,22 +324,18 @@ function races(storeAt: StoreAt): void {
     expect((await world.run())?.result).toBe("stop");
   });
 
-  itExceptOnBun(
-    "of whole branches leaves the loser running, and warns at the first wait",
-    async () => {
-      const { run, send, done, codes } = await worldOf(storeAt, async ({ step, receive }, note) => {
-        const cancel = async () => [await step("cancel", note("cancel"), { delaySeconds: 7_200 })];
-        await Promise.race([receive("paid", DAY), cancel()]);
-        await receive("delivered", DAY);
-      });
-      await run();
-      expect(codes()).toEqual(["raceOfBranches"]);
-      await send(1, "paid");
-      await run();
-      await run(2);
-      expect([done, codes()]).toEqual([["cancel at 2"], ["raceOfBranches"]]);
-    },
-  );
+  itExceptOnBun("of whole branches starts no further step of the loser", async () => {
+    const { run, send, done, codes } = await worldOf(storeAt, async ({ step, receive }, note) => {
+      const cancel = async () => [await step("cancel", note("cancel"), { delaySeconds: 7_200 })];
+      await Promise.race([receive("paid", DAY), cancel()]);
+      await receive("delivered", DAY);
+    });
+    await run();
+    await send(1, "paid");
+    await run();
+    await run(2);
+    expect([done, codes()]).toEqual([[], []]);
+  });
 
   itExceptOnBun(
     "of whole branches ends the loser with its Job, and runs its finally block",
@@ -364,12 +357,17 @@ function races(storeAt: StoreAt): void {
     },
   );
 
-  itExceptOnBun("that a timer decides is reported", async () => {
-    const { run, codes } = await worldOf(storeAt, async ({ receive }) => {
-      await Promise.race([receive("paid", DAY), setTimeout(20)]);
-      await receive("delivered", DAY);
+  itExceptOnBun("that a timer has decided stays so, and its loser reads no message", async () => {
+    const { run, send } = await worldOf(storeAt, async ({ receive }) => {
+      const paid = await Promise.race([receive("paid", DAY), setTimeout(20, "late")]);
+      return [paid, await receive("delivered", DAY)];
     });
-    expect([(await run())?.status, codes()]).toEqual(["pending", ["raceOfBranches"]]);
+    await run();
+    for (const name of ["paid", "delivered"]) await send(1, name);
+    expect(await run()).toMatchObject({
+      result: ["late", "delivered"],
+      unreadMessages: [{ name: "paid" }],
+    });
   });
 }
 
@@ -492,16 +490,13 @@ function lists(storeAt: StoreAt): void {
     expect((await run())?.result).toBe("bad");
   });
 
-  it("that has changed gets the first outcomes, with a warning and a line in the log", async () => {
+  it("that has changed fails the Job, also if the handler catches that", async () => {
     const rows = ["a", "b"];
-    const { run, codes } = await worldOf(storeAt, ({ children }) =>
-      children("rows", [part(rows.shift())]),
-    );
-    expect(await run()).toMatchObject({
-      result: [{ result: "a" }],
-      logs: [{ text: expect.stringContaining('step("list"') }],
+    const { run, done } = await worldOf(storeAt, async ({ children, step }, note) => {
+      await children("rows", [part(rows.shift())]).catch(() => step("other", note("other")));
     });
-    expect(codes()).toEqual(["childrenChanged"]);
+    const message = expect.stringContaining('step("list"');
+    expect([await run(), done]).toMatchObject([{ status: "failed", message }, []]);
   });
 
   it("takes a key in a loop", async () => {

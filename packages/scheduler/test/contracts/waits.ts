@@ -87,10 +87,9 @@ function children(storeAt: StoreAt): void {
     expect((await run())?.result).toBe(15);
   });
 
-  it("are created once, whatever list a later attempt passes", async () => {
-    const left = [part("a")];
+  it("are created once, also if their parent is retried", async () => {
     const handler: Handler = async ({ children, attempt }) => {
-      const parts = await children("parts", left.splice(0));
+      const parts = await children("parts", [part("a")]);
       if (attempt === 1) throw new Error("the merge failed");
       return parts[0]?.result;
     };

@@ -163,7 +163,7 @@ describe("a RateLimitError snoozes its Job", () => {
   });
 });
 
-it("a RateLimitError that is caught pauses nothing, and is not replayed", async () => {
+it("a RateLimitError that is caught pauses nothing, and is replayed like any error", async () => {
   const mail = provider();
   const a = defineWork({
     async handler({ step, receive }) {
@@ -175,9 +175,8 @@ it("a RateLimitError that is caught pauses nothing, and is not replayed", async 
   const { scheduler, runAt, eventsOf } = worldOf(undefined, { a });
   await scheduler.enqueue({ work: "a", id: "x" });
   await runAt(5);
-  expect(await scheduler.job("x")).toMatchObject({ result: "sent" });
+  expect(await scheduler.job("x")).toMatchObject({ result: "refused" });
   expect(eventsOf("work.paused")).toEqual([]);
-  expect(eventsOf("worker.warning")).toMatchObject([{ code: "errorNotReplayed" }]);
 });
 
 describe("a store", () => {

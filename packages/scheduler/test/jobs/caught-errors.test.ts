@@ -20,7 +20,6 @@ function failing(times: number, error: unknown = new Error("no")): () => string 
 /** Catches the error and waits. A second build, with the classes `after`, then resumes the Job. */
 async function replayOf<T>(error: T, before: unknown[] = [], after = before) {
   const store = memoryStore(() => 0);
-  const warnings: string[] = [];
   const call = failing(1, error);
   let copy = error;
   const start = (errors: unknown[]) => {
@@ -31,7 +30,7 @@ async function replayOf<T>(error: T, before: unknown[] = [], after = before) {
     return createScheduler({
       store,
       work: { a: { errors: errors as never, handler } },
-      onEvent: ({ code, message }) => void (code === "errorNotReplayed" && warnings.push(message)),
+      onEvent() {},
     });
   };
   const first = start(before);
@@ -41,7 +40,7 @@ async function replayOf<T>(error: T, before: unknown[] = [], after = before) {
   const stored = JSON.stringify(job && (await store.jobData.read(job, "step")));
   await first.send("x", "go", null);
   await start(after).runDue();
-  return { copy, stored, warnings };
+  return { copy, stored };
 }
 
 describe("a stored error", () => {
@@ -75,24 +74,17 @@ describe("a stored error", () => {
     expect(stored).not.toContain("s3cret");
   });
 
-  it("keeps what a handler decides by, and warns when an omitted field is read", async () => {
+  it("keeps what a handler decides by", async () => {
     const kept = {
       _tag: "Quota",
       maxTokens: 5,
       response: { data: { why: "declined - no funds" } },
     };
     const headers = new Headers({ "retry-after": "7", "x-ratelimit-reset-tokens": "6s" });
-    const { copy, warnings } = await replayOf({ ...kept, headers, config: { url: "/a" } });
+    const { copy } = await replayOf({ ...kept, headers, config: { url: "/a" } });
     expect([copy._tag, copy.maxTokens, copy.response]).toEqual(Object.values(kept));
-    expect([copy.headers.get("Retry-After"), [...copy.headers], warnings]).toEqual([
-      "7",
-      [...headers],
-      [],
-    ]);
-    expect([copy.config.url, warnings]).toEqual([
-      "[omitted]",
-      [expect.stringContaining("omits url")],
-    ]);
+    expect([copy.headers.get("Retry-After"), [...copy.headers]]).toEqual(["7", [...headers]]);
+    expect(copy.config.url).toBe("[omitted]");
   });
 
   it.each<object>([
@@ -105,8 +97,8 @@ describe("a stored error", () => {
     { url: "/a?sort_key=name&idempotency_key=7", [`token_${"1".repeat(60)}_id`]: "t1" },
     { filter: "is:open -label:bug", hint: "run again with --force" },
   ])("keeps the ordinary fields of %o", async (fields) => {
-    const { copy, warnings } = await replayOf(Object.assign(new Error("no"), fields));
-    expect([{ ...copy }, warnings]).toEqual([fields, []]);
+    const { copy } = await replayOf(Object.assign(new Error("no"), fields));
+    expect({ ...copy }).toEqual(fields);
   });
 
   it("keeps the headers of a response of Node.js", async () => {
@@ -123,159 +115,33 @@ describe("a stored error", () => {
     expect(copy.message).toBe(`status 502: POST ${url("[omitted]")}`);
   });
 
-  class Reply {
-    status = 429;
-    header() {}
-  }
-  it.each<[string, object, (copy: never) => unknown]>([
-    ["omits password", { password: ["is too short"] }, (copy) => Object(copy).password],
-    [
-      "omits x-page-token",
-      { headers: new Headers({ "x-page-token": "2" }) },
-      (copy) => Object(copy).headers.get("x-page-token"),
-    ],
-    ["method header of Reply", { reply: new Reply() }, (copy) => Object(copy).reply.header],
-  ])("warns only once it is read: %s", async (warning, fields, read) => {
-    const { copy, warnings } = await replayOf(Object.assign(new Error("no"), fields));
-    expect(warnings).toEqual([]);
-    read(copy as never);
-    expect(warnings).toEqual([expect.stringContaining(warning)]);
-  });
-
-  it("keeps the class of a listed cause, and names an unlisted one", async () => {
+  it("keeps the class of a listed cause", async () => {
     class DatabaseError extends Error {}
     const error = new Error("the query failed", { cause: new DatabaseError() });
-    const listed = await replayOf(error, [DatabaseError]);
-    expect([listed.copy.cause instanceof DatabaseError, listed.warnings]).toEqual([true, []]);
-    expect((await replayOf(error)).warnings).toEqual([expect.stringContaining("[DatabaseError]")]);
+    expect((await replayOf(error, [DatabaseError])).copy.cause).toBeInstanceOf(DatabaseError);
   });
 
-  it("whose class was renamed lets its step run again, with a warning", async () => {
+  it("of an unlisted class keeps its name, fields and getters", async () => {
+    class Declined extends TypeError {
+      #code = 51;
+      get isSoft() {
+        return this.#code === 51;
+      }
+    }
+    const { copy } = await replayOf(Object.assign(new Declined("no"), { card: "visa" }));
+    expect(copy).toBeInstanceOf(TypeError);
+    expect([copy.constructor.name, copy.card, copy.isSoft]).toEqual(["Declined", "visa", true]);
+  });
+
+  it("gets a class that was listed afterwards, and outlasts one that was renamed", async () => {
     const [Old, New] = [class E extends Error {}, class T extends Error {}];
-    const { copy, warnings } = await replayOf(new Old(), [Old], [New]);
-    expect([copy, warnings]).toEqual(["done", [expect.stringContaining("renamed")]]);
-  });
-});
-
-describe("a caught step that runs again is reported", () => {
-  class Declined extends Error {}
-  it.each([
-    ["a retry", new Error("declined"), new Error("down"), "caughtStepRepeated"],
-    ["a retry, with an unlisted class", new Declined(), new Error("down"), "caughtStepRepeated"],
-    ["a rate limit, with an unlisted class", new Declined(), refusal(), "errorNotReplayed"],
-  ])("after %s", async (_, caught, uncaught, code) => {
-    const [card, survey] = [failing(1, caught), failing(1, uncaught)];
-    const handler = async ({ step }: HandlerContext) => {
-      await step("card", card).catch(() => step("invoice", () => {}));
-      await step("survey", survey);
-    };
-    const { run, warnings } = schedulerOf(handler, { defaults: { backoffLimit: 1 } });
-    expect([(await run()).status, warnings()]).toEqual(["succeeded", [code]]);
-  });
-});
-
-it("a refused step that runs again after an undo is reported", async () => {
-  const ship = failing(1, refusal());
-  const { run, warnings } = schedulerOf(({ step }) =>
-    step("ship", ship).catch((error) => step("refund", () => {}).then(() => Promise.reject(error))),
-  );
-  expect([(await run()).result, warnings()]).toEqual(["done", ["caughtStepRepeated"]]);
-});
-
-it("the retry of a step whose error was not caught is not reported", async () => {
-  const card = failing(1);
-  const handler = ({ step }: HandlerContext) =>
-    Promise.all([step("card", card), step("a", () => {}).then(() => step("b", () => {}))]);
-  const { run, warnings } = schedulerOf(handler, { defaults: { backoffLimit: 1 } });
-  expect([(await run()).status, warnings()]).toEqual(["succeeded", []]);
-});
-
-describe("a handler that turns a step's error into a RateLimitError calls that step again", () => {
-  type Translate = (context: HandlerContext, error: unknown) => Promise<unknown>;
-  const note = ({ step }: HandlerContext) => step("note", () => {});
-  it.each<[string, Translate, number, unknown[]]>([
-    ["directly", async () => refusal(), 8, ["invoice", 29, []]],
-    [
-      "after a step, with a cause",
-      (context, error) => note(context).then(() => refusal(error)),
-      8,
-      ["invoice", 29, ["caughtStepRepeated"]],
-    ],
-    [
-      "after a step, without one",
-      (context) => note(context).then(() => refusal()),
-      1,
-      ["invoice", 11, ["errorNotReplayed", "caughtStepRepeated"]],
-    ],
-  ])("%s", async (_, translate, refusals, expected) => {
-    const [card, mail] = [failing(1), failing(refusals)];
-    const { test, run, warnings } = schedulerOf(async (context) => {
-      const { step } = context;
-      const paidBy = await step("card", card).catch(() => step("invoice", () => "invoice"));
-      await step("mail", mail).catch(async (error) =>
-        Promise.reject(await translate(context, error)),
-      );
-      return paidBy;
-    });
-    expect([(await run()).result, test.now.getTime() / 60_000, warnings()]).toEqual(expected);
-  });
-});
-
-describe("a handler that collects failures and then throws a RateLimitError", () => {
-  const http = (status: number, message = "failed") =>
-    Object.assign(new Error(message), { status });
-  const axios = (status: number) => Object.assign(new Error("failed"), { response: { status } });
-
-  /** Each error is that of one step, which fails until the first pause. Returns what ran again. */
-  async function repeatsOf(errors: readonly unknown[]) {
-    const repeated: number[] = [];
-    const { test, run } = schedulerOf(async ({ step }) => {
-      for (const [index, error] of errors.entries()) {
-        const send = () =>
-          test.now.getTime() > 0 ? repeated.push(index) : error && Promise.reject(error);
-        await step("send", send, { key: `${index}` }).catch(() => {});
-      }
-      if (test.now.getTime() === 0) throw refusal();
-    });
-    await run();
-    return [repeated, test.now.getTime() / 60_000];
-  }
-
-  it.each<[string, unknown[], number[]]>([
-    ["every 429", [null, http(429, "a"), http(429, "b"), http(429, "c")], [1, 2, 3]],
-    ["errors that differ in a number", [1, 2, 3].map((n) => new Error(`wait ${n} s`)), [0, 1, 2]],
-    ["no other status", [http(402), http(429), http(429)], [1, 2]],
-    ["no other status of a response", [axios(402), axios(429)], [1]],
-    ["no other message", [new Error("declined"), new Error("slow down")], [1]],
-    ["no failure that a success has followed", [http(429), null, http(429)], [2]],
-  ])("repeats %s after one pause", async (_, errors, expected) => {
-    expect(await repeatsOf(errors)).toEqual([expected, 1]);
+    expect((await replayOf(new Old("no"), [], [Old])).copy).toBeInstanceOf(Old);
+    expect((await replayOf(new Old("no"), [Old], [New])).copy.message).toBe("no");
   });
 
-  /** Sends until no step is refused. Item 9 is never found. Returns the number of pauses. */
-  async function pausesOf(items: readonly number[], hasCause: boolean) {
-    let pauses = 0;
-    const { run } = schedulerOf(async ({ step }) => {
-      const refused: unknown[] = [];
-      for (const item of items) {
-        const send = () =>
-          (item === 9 || pauses === 0) && Promise.reject(http(item === 9 ? 404 : 429));
-        await step("send", send, { key: `${item}` }).catch(
-          (error) => error.status === 429 && refused.push(error),
-        );
-      }
-      if (refused.length > 0 && ++pauses < 20) throw refusal(hasCause ? refused[0] : undefined);
-    });
-    await run();
-    return pauses;
-  }
-
-  it("repeats the refused steps around the cause after one pause", async () => {
-    expect(await pausesOf([1, 2, 3, 4], true)).toBe(1);
-  });
-
-  it("repeats them after five pauses if another error always follows", async () => {
-    expect(await pausesOf([1, 2, 9], false)).toBe(5);
+  it("that is too large keeps the start of its message", async () => {
+    const { copy } = await replayOf(new Error("x".repeat(300_000)));
+    expect(copy.message).toMatch(/xxx/);
   });
 });
 

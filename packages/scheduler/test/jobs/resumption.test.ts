@@ -148,7 +148,7 @@ itExceptOnBun(
       return step("end", () => "end", { delaySeconds: 100_000 });
     });
     const { result } = await run();
-    expect([result, started, warnings()]).toEqual(["end", [], ["raceOfBranches"]]);
+    expect([result, started, warnings()]).toEqual(["end", [], []]);
     expect(captures).toBeLessThan(10_000);
   },
 );

@@ -1,112 +1,118 @@
-// Vitest fails the run at an unhandled rejection, as Node.js would end the process.
 import { setTimeout } from "node:timers/promises";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import type { HandlerContext } from "../../src/index.ts";
 import { WAIT } from "../support/exchange.ts";
-import { WATCHED_OR_NOT } from "../support/one-handler.ts";
+import { EVERY_TRACKING } from "../support/one-handler.ts";
 import { isBun } from "../support/runtime.ts";
+import { runScript } from "../support/script.ts";
 
 type Step = HandlerContext["step"];
-/** `slow` is the function of a step that ends after its Job. */
-type Body = (step: Step, slow: () => Promise<unknown>) => unknown;
+type Body = (step: Step) => unknown;
 
-const fail = () => Promise.reject(new Error("the audit log is down"));
-const NOT_ENDED = 'the step "audit" had not ended';
-const IGNORED = "has ignored the failure of a call";
-const TOO_LATE = "was called after the handler had returned";
+const DOWN = "the audit log is down";
+const fail = () => Promise.reject(new Error(DOWN));
+const slow = () => setTimeout(40);
+const never = () => new Promise(() => {});
 
-const DIRECT: [string, string, Body][] = [
-  ["succeeds after its Job", NOT_ENDED, (step, slow) => step("audit", slow)],
-  ["fails after its Job", NOT_ENDED, (step, slow) => step("audit", () => slow().then(fail))],
-  ["has a catch", NOT_ENDED, (step, slow) => step("audit", slow).catch(() => {})],
-  ["fails before the handler ends", `${IGNORED}: Error: the audit`, (step) => step("audit", fail)],
-  ["is invalid", "needs a function", (step) => step("audit", undefined as never)],
-];
+/** Vitest fails the run at any unhandled rejection, also one that Mesh turns into a failure. */
+function withoutRunnersListeners(): void {
+  const listeners = process.listeners("unhandledRejection");
+  process.removeAllListeners("unhandledRejection");
+  onTestFinished(() => {
+    for (const listener of listeners) process.on("unhandledRejection", listener);
+  });
+}
 
-const IN_FUNCTIONS: [string, string, Body][] = [
-  ["has a then", NOT_ENDED, (step, slow) => step("audit", slow).then(String)],
-  ["is in a Promise.all", NOT_ENDED, (step, slow) => Promise.all([step("audit", slow)])],
-  [
-    "is in an async function",
-    NOT_ENDED,
-    async (step, slow) => [await step("audit", slow), await step("next", () => {})],
-  ],
-  [
-    "repeats its name in forEach",
-    "is used twice",
-    (step) => [1, 2].forEach(async () => void (await step("audit", () => {}))),
-  ],
-  [
-    "returns what cannot be stored",
-    "its result was not stored",
-    (step) => step("audit", () => new Map()).then(String),
-  ],
-  [
-    "is called after its Job",
-    TOO_LATE,
-    async (step, slow) => [await slow(), await step("audit", () => {}).then(String)],
-  ],
-];
+describe.each(EVERY_TRACKING)("%s", (tracking, schedulerOf) => {
+  const runOf = async (body: Body, fields = {}) => {
+    const { run, test } = await schedulerOf(async ({ step }) => {
+      void body(step);
+      await setTimeout(10);
+    }, fields);
+    return { ...(await run()), test };
+  };
 
-describe.each(WATCHED_OR_NOT)("%s", (_, schedulerOf) => {
-  async function logOf(body: (step: Step, slow: () => Promise<unknown>) => Promise<unknown>) {
-    let release = (): void => {};
-    const ended = new Promise<void>((resolve) => {
-      release = resolve;
+  it.each<[string, string, Body]>([
+    ["fails after the handler has returned", DOWN, (step) => step("a", () => slow().then(fail))],
+    ["fails before", DOWN, (step) => step("a", fail)],
+    ["is invalid", "needs a function", (step) => step("a", undefined as never)],
+    ["returns what cannot be stored", "was not stored", (step) => step("a", () => new Map())],
+    ["fails in a then", DOWN, (step) => step("a", fail).then(String)],
+    ["fails in a Promise.all", DOWN, (step) => Promise.all([step("a", () => slow().then(fail))])],
+    ["fails early in a function", DOWN, async (step) => void (await step("a", fail))],
+    ["fails late in a function", DOWN, async (step) => [await step("a", () => slow().then(fail))]],
+    [
+      "follows the return",
+      "after the handler had returned",
+      async (step) => [await step("a", slow), await step("b", () => {})],
+    ],
+    [
+      "repeats its name in forEach",
+      "is used twice",
+      (step) => [1, 2].forEach(async () => void (await step("a", () => {}))),
+    ],
+  ])("a step that nothing awaits fails its Job if it %s", async (_, text, body) => {
+    withoutRunnersListeners();
+    expect(await runOf(body)).toMatchObject({
+      status: "failed",
+      message: expect.stringContaining(text),
     });
-    const { test, run } = await schedulerOf(({ step }) => body(step, () => ended));
-    const { id, status } = await run();
-    release();
-    // Whatever the Job has left behind ends meanwhile.
-    await setTimeout(20);
-    const lines = async () => ((await test.job(id))?.logs ?? []).map(({ text }) => text);
-    return { status, lines };
-  }
+  });
 
-  it.each([...DIRECT, ...(isBun ? [] : IN_FUNCTIONS)])(
-    "a step that nothing awaits and that %s is in the Job's log",
-    async (_, line, body) => {
-      const { status, lines } = await logOf(async (step, slow) => {
-        void body(step, slow);
-        await setTimeout(10);
-      });
-      expect(status).toBe("succeeded");
-      await expect.poll(lines, WAIT).toContainEqual(expect.stringContaining(line));
-    },
-  );
-
-  it.skipIf(isBun)(
-    "a step that follows the end of a Job with other steps is in its log",
-    async () => {
-      const { lines } = await logOf(async (step, slow) => {
-        await step("charge", () => {});
-        void slow().then(() => step("audit", () => {}));
-      });
-      await expect.poll(lines, WAIT).toEqual([expect.stringContaining(TOO_LATE)]);
-    },
-  );
+  it("such a step runs again in a retry, and its siblings do not", async () => {
+    withoutRunnersListeners();
+    const calls: string[] = [];
+    const invite = (key: string) => async () => {
+      await slow();
+      if (calls.push(key) <= 3 && key !== "ada") await fail();
+    };
+    const body: Body = (step) =>
+      ["ada", "bob", "cy"].forEach(
+        async (key) => void (await step("invite", invite(key), { key })),
+      );
+    const { status } = await runOf(body, { defaults: { backoffLimit: 1 } });
+    expect([status, calls.sort()]).toEqual(["succeeded", ["ada", "bob", "bob", "cy", "cy"]]);
+  });
 
   it.each<[string, Body]>([
-    ["the loser of a race", (step, slow) => Promise.race([step("a", slow), step("b", () => 1)])],
+    ["succeeds", (step) => step("a", slow)],
+    ["has a catch", (step) => step("a", slow).then(fail).catch(String)],
     [
-      "the loser of Promise.any",
-      (step, slow) => Promise.any([step("a", slow), step("b", () => 1)]),
+      "is caught in its function",
+      async (step) => [await step("a", slow), await Promise.resolve().then(fail).catch(String)],
     ],
+  ])("the Job ends after a step that nothing awaits and that %s", async (_, body) => {
+    const { id, status, test } = await runOf(body);
+    expect([status, (await test.job(id))?.steps?.length]).toEqual(["succeeded", 1]);
+  });
+
+  it("a step that is called after the end of its Job is in its log", async () => {
+    const { id, test } = await runOf(async (step) => [await slow(), step("a", () => {})]);
+    const lines = async () => (await test.job(id))?.logs?.map(({ text }) => text);
+    await expect.poll(lines, WAIT).toEqual([expect.stringContaining("after the handler had")]);
+  });
+
+  it.each<[string, Body]>([
+    ["the loser of a race", (step) => Promise.race([step("a", never), step("b", () => 1)])],
+    ["the loser of Promise.any", (step) => Promise.any([step("a", never), step("b", () => 1)])],
     ["a caught failure", (step) => step("a", fail).catch(String)],
     [
       "a failure that is awaited later",
       async (step) => {
         const early = step("a", fail);
-        await step("b", () => setTimeout(10));
-        await early.catch(String);
+        const inFunction = (async () => [await step("b", fail)])();
+        await step("c", () => setTimeout(10));
+        await Promise.allSettled([early, inFunction]);
       },
     ],
-  ])("%s neither holds the Job nor is reported", async (_, body) => {
-    const { status, lines } = await logOf(async (step, slow) => body(step, slow));
-    expect([status, await lines()]).toEqual(["succeeded", []]);
+  ])("%s neither holds the Job nor fails it", async (_, body) => {
+    withoutRunnersListeners();
+    const { run, warnings } = await schedulerOf(async ({ step }) => void (await body(step)));
+    expect([(await run()).status, warnings()]).toEqual(["succeeded", []]);
+    expect(process.listenerCount("unhandledRejection")).toBe(0);
   });
 
-  it.skipIf(isBun)(
+  it.skipIf(isBun || tracking === "without hooks")(
     "the cancellation of a Job is no unhandled rejection of a later branch",
     async () => {
       const { test, run } = await schedulerOf(async ({ id, step }) => {
@@ -117,4 +123,19 @@ describe.each(WATCHED_OR_NOT)("%s", (_, schedulerOf) => {
       expect((await run()).status).toBe("cancelled");
     },
   );
+});
+
+it("a rejection that is no step's is still unhandled", async () => {
+  const printed = await runScript(`
+    const { memoryStore } = await import("@mesh/scheduler/testing");
+    process.on("uncaughtException", ({ message }) => console.log(message));
+    async function a({ step }) {
+      await step("a", () => Promise.reject(new Error("own"))).catch(() => {});
+      Promise.reject(new Error("other"));
+      await new Promise((resolve) => setTimeout(resolve, 20));
+    }
+    const scheduler = createScheduler({ store: memoryStore(Date.now), work: { a } });
+    await scheduler.enqueue({ work: "a" });
+    await scheduler.runDue();`);
+  expect(printed).toEqual(["other"]);
 });

@@ -75,7 +75,7 @@ describe.skipIf(isBun)("a handler that does not wait", () => {
     expect([(await run()).status, hooks.made, captures]).toEqual(["succeeded", 0, 0]);
   });
 
-  it("stores the order of its own steps, not of nested ones, while it is not watched", async () => {
+  it("tells its own steps from nested ones, while it is not watched", async () => {
     const store = memoryStore(() => 0);
     async function handler({ step }: HandlerContext) {
       useUpAllowance();
@@ -85,12 +85,12 @@ describe.skipIf(isBun)("a handler that does not wait", () => {
     await scheduler.enqueue({ work: "a", id: "x" });
     await scheduler.runDue();
     const [job] = await store.loadJobs([{ namespace: "default", id: "x" }]);
-    const outer = job && (await store.jobData.read(job, "step"))?.at(-1);
+    const entries = job ? await store.jobData.read(job, "step") : [];
     // A replay would otherwise wait for the inner step, which it never calls.
-    expect(JSON.parse(`${outer?.value}`).position).toMatchObject({
-      order: 2,
-      timing: { after: 0 },
-    });
+    expect(entries.map(({ value }) => JSON.parse(value).origin.isNested)).toEqual([
+      true,
+      undefined,
+    ]);
   });
 });
 

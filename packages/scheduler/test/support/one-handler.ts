@@ -1,3 +1,5 @@
+import { onTestFinished, vi } from "vitest";
+import { watchers } from "../../src/handlers/calls/calls.ts";
 import type { HandlerContext } from "../../src/index.ts";
 import { inScope } from "../../src/model/neutral-context.ts";
 import { createTestScheduler } from "../../src/testing.ts";
@@ -35,4 +37,17 @@ export const WATCHED_OR_NOT = [
     async (...given: Parameters<typeof schedulerOf>) => schedulerOf(...given),
   ],
   ["after the allowance", unwatchedSchedulerOf],
+] as const;
+
+/** The same, and as on Bun and Deno. */
+export const EVERY_TRACKING = [
+  ...WATCHED_OR_NOT,
+  [
+    "without hooks",
+    async (...given: Parameters<typeof schedulerOf>) => {
+      const spy = vi.spyOn(watchers, "withHooks").mockReturnValue(undefined);
+      onTestFinished(() => spy.mockRestore());
+      return schedulerOf(...given);
+    },
+  ],
 ] as const;

@@ -28,7 +28,7 @@ export interface AttemptHandle {
   endAsSnoozed?: () => void;
   /** Set once this execution of the handler has stored the outcome of a step or a wait. */
   hasProgressed?: boolean;
-  /** Set once the attempt has ended with success. */
+  /** Set once the attempt has ended. */
   hasSucceeded?: boolean;
 }
 

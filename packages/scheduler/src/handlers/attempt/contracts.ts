@@ -37,7 +37,7 @@ export function parseResult(handle: AttemptHandle, value: unknown): Promise<stri
 
 /**
  * Emits a problem for a definition's result that is not stored. A plain function often returns
- * what its last call did, such as a `Response`, so that is none.
+ * what its last call did, such as a `Response`, which is no mistake.
  */
 function reported(handle: AttemptHandle, json: string): string {
   const error = errorOf(json);

@@ -17,28 +17,52 @@ const MAX_DEPTH = 200;
 export function useOf(node: Node, depth = 0): Use {
   let rank = 0;
   for (const user of node.users) rank = Math.max(rank, USES.indexOf(useBy(user, depth)));
-  return USES[rank] as Use;
+  const use = USES[rank] as Use;
+  return node.kind === "call" && use !== "awaited" && isOwnerLost(node, depth + 1)
+    ? "dropped"
+    : use;
 }
 
 function useBy(reaction: Node, depth = 0): Use {
-  if (reaction.kind === "await" || depth > MAX_DEPTH) return "awaited";
+  if (depth > MAX_DEPTH) return "awaited";
+  if (isOwnerLost(reaction, depth + 1)) return "dropped";
+  if (reaction.kind === "await") return "awaited";
   if (reaction.into?.isSettled) return "dropped";
   const use = useOf(reaction.into ?? reaction, depth + 1);
   if (use === "dropped" || use === "awaited") return use;
   return reaction.actsAsAwait ? "awaited" : "chained";
 }
 
+/**
+ * Whether the promise has lost a race, or was created by a function that has, and nothing else
+ * awaits it.
+ */
+export function hasLost(node: Node, depth = 0): boolean {
+  if (node.graph.decided.length === 0 || depth > MAX_DEPTH) return false;
+  const isLost = (user: Node): boolean =>
+    user.into?.isSettled ? isRace(user.into) : hasLost(user.into ?? user.owner ?? user, depth + 1);
+  const rest = [...node.users].filter((user) => !isLost(user));
+  const isLoser = node.wasLost || rest.length < node.users.size || isOwnerLost(node, depth + 1);
+  return isLoser && rest.every((user) => useBy(user, depth + 1) !== "awaited");
+}
+
+const isOwnerLost = ({ owner }: Node, depth = 0): boolean =>
+  owner !== undefined && hasLost(owner, depth);
+
+/** Whether the call was made by an async function that has lost a race, and nothing awaits it. */
+export const isInLoser = (node: Node): boolean => isOwnerLost(node) && useOf(node) === "dropped";
+
 export const isRace = ({ kind }: Node): boolean => kind === "race" || kind === "any";
 
 /**
- * The unsettled races that wait for this promise, directly or through `then`. With `isDeep`, also
- * those that wait through another combinator, such as `Promise.all`.
+ * The unsettled races that wait for this promise, directly or through `then` and `await`. With
+ * `isDeep`, also those that wait through another combinator, such as `Promise.all`.
  */
 export function racesOf(node: Node, isDeep = false, depth = 0): readonly Node[] {
   return [...node.users].flatMap((user) => {
     const { into } = user;
     if (into?.isSettled || depth > MAX_DEPTH) return [];
-    const outer = into && !isDeep ? [] : racesOf(into ?? user, isDeep, depth + 1);
+    const outer = into && !isDeep ? [] : racesOf(into ?? user.owner ?? user, isDeep, depth + 1);
     return into && isRace(into) ? [into, ...outer] : outer;
   });
 }
@@ -102,24 +126,6 @@ export function isBranch(last: Node): boolean {
   return !isSettled && (kind === "function" || kind === "then" || isWrapping(origin));
 }
 
-/**
- * Whether an async function still runs although the race or `Promise.all` around it has settled.
- */
-export const hasLostBranch = ({ decided }: Graph): boolean => decided.some(isBranch);
-
-/**
- * Whether the handler races async functions, so that a loser may run on with nothing awaiting it.
- */
-export function racesBranches({ pending, decided }: Graph): boolean {
-  const isLoser = (member: Node): boolean =>
-    member.source !== undefined && isBranch(member) && useOf(member.source) !== "awaited";
-  // A concurrency pool also races its tasks, but is no mistake. It is recognized by the callback
-  // that removes each finished task.
-  const isPooled = ({ source }: Node): boolean =>
-    source?.kind === "then" || [...(source?.users ?? [])].some(({ into }) => into === undefined);
-  const races = [...pending.keys()].filter((node) => isRace(node) && isBranch(node));
-  return (
-    races.some(({ members }) => !members?.every((member) => !member.call && isPooled(member))) ||
-    decided.some(({ members }) => members?.some(isLoser))
-  );
-}
+/** Whether an async function still runs although the `Promise.all` around it has rejected. */
+export const hasLostBranch = ({ decided }: Graph): boolean =>
+  decided.some((node) => !isRace(node) && isBranch(node));

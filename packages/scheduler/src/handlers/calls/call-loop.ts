@@ -10,21 +10,14 @@ import { NO_TIMEOUT } from "../../model/waits.ts";
 import { SNOOZE } from "../attempt/attempt.ts";
 import { currentTime } from "../attempt/outage.ts";
 import { warn } from "../attempt/warnings.ts";
-import {
-  awaitsCall,
-  callsIn,
-  hasLostBranch,
-  plainAwaitsIn,
-  racesBranches,
-  racesOf,
-  useOf,
-} from "./awaits.ts";
+import { awaitsCall, callsIn, hasLostBranch, plainAwaitsIn, racesOf, useOf } from "./awaits.ts";
 import { type Condition, DROPPED, type Met, type Unmet } from "./call.ts";
 import { type CallState, type Loop, type PendingCall, pendingOf, workingOf } from "./call-state.ts";
 import { isCurrentRound, type Journal, type Position } from "./journal.ts";
 import type { Node } from "./promise-graph.ts";
+import { isOvertaken } from "./replay.ts";
 import { hasLostRace } from "./stored-races.ts";
-import { MAX_UNWINDING_MS, markHandled, nextTurn } from "./unwinding.ts";
+import { afterMicrotasks, MAX_UNWINDING_MS, markHandled, nextTurn } from "./unwinding.ts";
 
 /**
  * How long a pending promise outside any step may delay suspending the Job, and so keep its slot:
@@ -42,7 +35,8 @@ const POLL_MS = 500;
 export const NOT_WATCHED = "the handler runs again before its first wait";
 
 export const newLoop = (isFirstRun: boolean): Loop => ({
-  handed: new Set(),
+  lastHanded: 0,
+  startedAt: realTimers.now(),
   hasCaughtUp: isFirstRun,
   unmet: new Map(),
   overdue: new Set(),
@@ -97,11 +91,16 @@ async function pump(state: CallState): Promise<void> {
 async function advance(state: CallState): Promise<boolean> {
   const { loop, outcomes } = state;
   if (pendingOf(state, "opening").length > 0) return false;
-  const next = nextOutcome(state);
-  if (next !== undefined) {
-    if (next.handOver && !isEarly(state, next)) handOver(state, next);
-    return next.handOver !== undefined;
-  }
+  const ending = nextOutcomes(state);
+  const isFree = (item: PendingCall): boolean => {
+    const found = isOvertaken(state, item);
+    if (found instanceof Error) fail(state, found);
+    return found === false;
+  };
+  // New outcomes can pass one that is overtaken, since the awaited call may follow from them.
+  const next = ending.find((item, i) => (i === 0 || !item.isReplayed) && isFree(item));
+  if (next?.handOver && !isEarly(state, next)) handOver(state, next);
+  if (ending.length > 0) return next === undefined || next.handOver !== undefined;
   if (state.phase === "closed") return false;
   if (state.phase === "closing" || loop.suspendedFor) {
     if (workingOf(state).length > 0) return false;
@@ -115,6 +114,7 @@ async function advance(state: CallState): Promise<boolean> {
     for (const item of waiting) throwFrom(state, item, outcomes.signal.reason);
     return false;
   }
+  if (!waiting.every(isFree)) return true;
   const isCatchingUp = !loop.hasCaughtUp && workingOf(state).length === 0;
   if (isCatchingUp && isInPlainAwait(state)) return true;
   // Untracked code may still be heading for a stored outcome that won against a waiting call. So
@@ -134,7 +134,7 @@ const mayLackBranch = ({ watcher, loop }: CallState): boolean =>
   !watcher.graph.isComplete && !loop.hasWaitedInFull;
 
 const hasUnreplayed = ({ outcomes: { lastOrder }, loop, phase }: CallState): boolean =>
-  phase === "running" && lastOrder > 0 && !loop.handed.has(lastOrder);
+  phase === "running" && loop.lastHanded < lastOrder;
 
 /**
  * Ends the attempt if a suspended handler has not ended in time, for example because it caught the
@@ -149,13 +149,13 @@ function awaitHandlerEnd(state: CallState): boolean {
   return false;
 }
 
-function nextOutcome(state: CallState): PendingCall | undefined {
+function nextOutcomes(state: CallState): readonly PendingCall[] {
   const orderOf = ({ call, node, isReplayed, position }: PendingCall): number => {
     const hasLost = (race: Node) => hasLostRace(state.outcomes.journal as Journal, race, call);
     const isLast = isReplayed && call.kind === "children" && racesOf(node).some(hasLost);
     return isLast ? Number.MAX_SAFE_INTEGER : (position as Position).order;
   };
-  return pendingOf(state, "ending").toSorted((a, b) => orderOf(a) - orderOf(b))[0];
+  return pendingOf(state, "ending").toSorted((a, b) => orderOf(a) - orderOf(b));
 }
 
 /**
@@ -163,32 +163,39 @@ function nextOutcome(state: CallState): PendingCall | undefined {
  * settled before this outcome originally. That keeps the original order.
  */
 function isEarly(state: CallState, { isReplayed, position }: PendingCall): boolean {
-  const { loop, outcomes } = state;
+  const { loop, outcomes, watcher } = state;
   const { order, timing } = position as Position;
-  if (!isReplayed || loop.interrupted || state.phase !== "running") return false;
-  // The original timing does not bind a retry, which may take another path, and must be able to
-  // beat a timer that failed the earlier attempt.
-  if (timing === undefined || !isCurrentRound(state.handle, timing)) return false;
-  const lacksFailure = outcomes.failures?.hasEarlier(order) === true;
-  const lacksResult = timing.after > 0 && !loop.handed.has(timing.after);
-  if (
-    mayLackBranch(state) &&
-    (lacksFailure || (lacksResult && outcomes.journal?.hasOrder(timing.after)))
-  ) {
+  if (!isReplayed || !timing || loop.interrupted || state.phase !== "running") return false;
+  const lacksEarlier = [...outcomes.unmade].some(
+    (one) => one.order < order && one.order > loop.lastHanded,
+  );
+  // A retry may take another path, and must be able to beat a timer that failed the attempt.
+  const isCurrent = isCurrentRound(state.handle, timing);
+  if (isCurrent && lacksEarlier && mayLackBranch(state)) {
     loop.hasWaitedInFull = quietMs(state) >= PLAIN_MS.awaited;
     return true;
   }
-  return (timing.isIdle || lacksFailure || lacksResult) && isInPlainAwait(state, PLAIN_MS.awaited);
+  // A deploy may have removed the earlier call, so do not let a timer win while waiting for it.
+  const mayCome = lacksEarlier && plainAwaitsIn(watcher.graph).some(({ isRaced }) => !isRaced);
+  return (mayCome || (isCurrent && timing.isIdle)) && isInPlainAwait(state, PLAIN_MS.awaited);
 }
 
 function handOver(state: CallState, item: PendingCall): void {
   const { loop } = state;
   startDeferred(state);
-  loop.handed.add((item.position as Position).order);
+  loop.lastHanded = Math.max(loop.lastHanded, Math.floor((item.position as Position).order));
   loop.last = item;
+  noteReaction(state);
   if (item.isReplayed) loop.hasCaughtUp = false;
   item.handOver?.();
   changed(state);
+}
+
+/** Marks what the handler does next as a reaction to a call or an outcome, and not to a timer. */
+export function noteReaction({ loop }: CallState): void {
+  if (loop.isReacting) return;
+  loop.isReacting = true;
+  afterMicrotasks(() => Object.assign(loop, { isReacting: false }));
 }
 
 /** The pending calls whose outcomes still matter, which excludes the losers of races. */
@@ -196,7 +203,7 @@ function wanted(state: CallState): readonly PendingCall[] {
   const calls = pendingOf(state).filter(({ node }) => useOf(node) !== "dropped");
   if (state.phase !== "returned") return calls;
   // After the handler returns, its pending delays and children still keep the Job from finishing,
-  // unless they may belong to a function that lost a race.
+  // unless they may belong to a function whose `Promise.all` has rejected.
   return hasLostBranch(state.watcher.graph)
     ? []
     : calls.filter(({ call }) => call.kind !== "message");
@@ -264,20 +271,11 @@ async function startEarliest(state: CallState): Promise<void> {
 function startMet(state: CallState, item: PendingCall, met: Met, now: Instant): void {
   const { call, condition } = item;
   state.loop.lagMs = Math.max(0, now - Math.max(met.at, (condition as Condition).since));
-  // Warn here too: on a late worker, a loser's call can start without the Job ever being suspended.
-  if (state.handle.attempt.record.history === undefined) warnOfRacingBranches(state);
   // Children and messages get their position at once, so that no step that ends meanwhile wins the
   // race.
   item.start?.(met, call.kind !== "step");
   startDeferred(state);
   changed(state);
-}
-
-function warnOfRacingBranches({ watcher, handle }: CallState): void {
-  if (!racesBranches(watcher.graph)) return;
-  const what = "a function that loses a race goes on, and its delayed steps and waits still run";
-  const fix = "pass the promises of the calls themselves to Promise.race";
-  warn(handle, "raceOfBranches", `${what}, because JavaScript cancels no function: ${fix}`);
 }
 
 function startDeferred({ loop }: CallState): void {
@@ -334,9 +332,16 @@ function suspendIfIdle(state: CallState): void {
 function suspend(state: CallState, unmet: readonly Unmet[]): false {
   const atOnce = { until: state.handle.runtime.store.now(), reason: NOT_WATCHED };
   state.loop.suspendedFor = mayLackBranch(state) ? [atOnce] : unmet;
-  if (!mayLackBranch(state)) warnOfRacingBranches(state);
   interruptAll(state);
   return false;
+}
+
+/** Fails the attempt with this error, whatever the handler catches. No further call starts. */
+export function fail(state: CallState, error: unknown): void {
+  if (state.phase === "closed") return;
+  state.outcomes.late ??= { error, mayBeCaught: false };
+  state.outcomes.rejections.add(error);
+  interruptAll(state);
 }
 
 /** Throws the snooze error from each waiting call, so that the handler's `finally` blocks run. */

@@ -4,15 +4,18 @@ import type { AttemptHandle } from "../attempt/attempt.ts";
 import { awaitsCall } from "./awaits.ts";
 import type { Call, Condition, Ready, Unmet } from "./call.ts";
 import type { Failures } from "./failures.ts";
-import type { Journal, Position } from "./journal.ts";
+import type { Journal, Origin, Position, StoredCall } from "./journal.ts";
 import type { Node, Scope, Watcher } from "./promise-graph.ts";
+import type { Rejections } from "./rejections.ts";
 
 /** A call whose outcome the handler does not have yet. Owned by `perform.ts`. */
 export interface PendingCall {
   readonly call: Call;
   readonly node: Node;
-  /** Whether the call was made from inside a step's function. */
-  readonly isNested: boolean;
+  readonly origin: Origin;
+  /** The number of earlier calls in this execution, and the real time at which it was made. */
+  readonly index: number;
+  readonly madeAt: number;
   /** `opening` while the journal is read, and `ending` once the outcome is certain. */
   state: "opening" | "waiting" | "running" | "ending";
   condition?: Condition;
@@ -33,11 +36,12 @@ export interface Outcomes {
   readonly pending: Map<Call, PendingCall>;
   /** The calls that have not failed, by their stored names. */
   readonly made: Map<string, { readonly item: PendingCall; readonly promise: Promise<unknown> }>;
-  /**
-   * The errors of calls that nothing awaited when they failed. An entry without `node` is an error
-   * from Mesh itself, such as an invalid call or a failed write.
-   */
-  readonly unused: { readonly error: unknown; readonly node?: Node | undefined }[];
+  /** The index of the last call with each stored name. */
+  readonly indexes: Map<string, number>;
+  /** The stored calls outside any step that this execution has not made yet. */
+  readonly unmade: Set<StoredCall>;
+  readonly rejections: Rejections;
+  count: number;
   loading?: Promise<Journal>;
   journal?: Journal;
   failures?: Failures;
@@ -46,12 +50,9 @@ export interface Outcomes {
    * late success only from a handler that cannot have seen an abort.
    */
   signal?: AbortSignal;
-  /**
-   * `lastOrder` is the highest sequence number of any outcome, and `lastResult` that of a
-   * successful call outside any step.
-   */
+  /** The highest sequence number of any outcome, and of one that an earlier execution stored. */
   lastOrder: number;
-  lastResult: number;
+  storedOrder: number;
   hasSnoozed?: boolean;
   /** The first `fatal` error, or `PermanentError` of a call that the handler did not wait for. */
   late?: { readonly error: unknown; readonly mayBeCaught: boolean };
@@ -61,9 +62,14 @@ export interface Outcomes {
 
 /** The state of the loop that hands outcomes to the handler. Owned by `call-loop.ts`. */
 export interface Loop {
-  /** The sequence numbers of the outcomes that the handler has received. */
-  readonly handed: Set<number>;
+  /** The last outcome that the handler has received, and the highest sequence number of any. */
   last?: PendingCall;
+  lastHanded: number;
+  readonly startedAt: number;
+  /** True from a call or an outcome until the microtasks that follow from it have run. */
+  isReacting?: boolean;
+  /** Set from when a timer is seen to win a race until the handler's next call. */
+  overtaking?: Origin["overtook"];
   /** Whether the replay has caught up: the handler has been idle since its last stored outcome. */
   hasCaughtUp: boolean;
   /** The result of the last check of each condition. */
@@ -108,6 +114,8 @@ export interface CallState {
   readonly outcomes: Outcomes;
   readonly loop: Loop;
   phase: "running" | "returned" | "closing" | "closed";
+  /** Whether the handler has returned without an error, a snooze or a wait. */
+  hasReturned?: boolean;
   onIdle?: () => void;
 }
 

@@ -5,7 +5,7 @@ import { type Diagnostic, describeProblems, type Instant, mapOf } from "@mesh/in
 import type { JobWaitFor } from "@mesh/jobs";
 import { PermanentError } from "../../model/errors.ts";
 import { keyName, satisfying } from "../../validation/input.ts";
-import type { Journal, Position } from "./journal.ts";
+import type { CallJournal, Position } from "./journal.ts";
 
 export interface Call {
   readonly kind: "step" | "children" | "message";
@@ -19,7 +19,7 @@ export interface Call {
    * Looks the call up in the journal. Returns its stored outcome, the work to run now, or the
    * condition to wait for.
    */
-  open(journal: Journal): Promise<Replayed | Ready | Condition>;
+  open(journal: CallJournal): Promise<Replayed | Ready | Condition>;
 }
 
 /** The stored outcome of a call from an earlier execution of the handler. */

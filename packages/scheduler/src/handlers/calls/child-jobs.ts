@@ -42,8 +42,7 @@ export interface List {
   /** The fingerprints of `jobs`, to recognize the list in a replay. */
   readonly items: string;
   /**
-   * For each Job, its index in the list that was first stored. Undefined in the first execution,
-   * and if the two lists have different items.
+   * For each Job, its index in the list that was first stored. Undefined in the first execution.
    */
   readonly indexes: readonly number[] | undefined;
   readonly budget: number;
@@ -105,9 +104,7 @@ export async function runAgain(list: List, created: Created): Promise<string | u
       if (saved.has(keyText(before))) emit(reopenedEvent(before, at));
     if (saved.size < page.length) return STOPPING;
   }
-  // Recreate deleted children only if the list has its original length, or the indexes could
-  // mismatch.
-  const isMissing = children.includes(undefined) && list.jobs.length === created.count;
+  const isMissing = children.includes(undefined);
   const jobs = isMissing ? [...list.jobs] : [];
   for (const [i, first] of indexes?.entries() ?? []) jobs[first] = list.jobs[i] as EnqueuedJob;
   const all = isMissing ? await recordsOf(list, created.call, jobs) : [];

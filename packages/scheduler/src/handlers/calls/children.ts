@@ -10,19 +10,25 @@ import { decodeValue, type TypeMarks } from "../../model/encoder.ts";
 import type { EnqueuedJob } from "../../model/enqueued-job.ts";
 import { ChildFailedError, PermanentError } from "../../model/errors.ts";
 import type { ChildOutcome, ChildrenOptions } from "../../model/handler-context.ts";
-import { readJob } from "../../model/job-state.ts";
 import { errorFrom } from "../../model/stored-error.ts";
 import { decodeOutcome } from "../../model/values.ts";
 import { NO_TIMEOUT } from "../../model/waits.ts";
 import { type ChildSummary, hasFailed } from "../../stores/child-summaries.ts";
 import { anyValue, check } from "../../validation/input.ts";
-import { type AttemptHandle, asPermanent } from "../attempt/attempt.ts";
+import { type AttemptHandle, asPermanent, fatal } from "../attempt/attempt.ts";
 import { duringOutage } from "../attempt/outage.ts";
-import { warn } from "../attempt/warnings.ts";
 import type { Call, Condition, Met, Poll, Replayed, Unmet } from "./call.ts";
 import { checkCallName, perPoll, RANK } from "./call.ts";
 import { type Created, create, type List, loadChildren, runAgain } from "./child-jobs.ts";
-import { dueTime, type Journal, keyedName, type Position, saveEntry } from "./journal.ts";
+import {
+  budgetOf,
+  type CallJournal,
+  dueTime,
+  type Journal,
+  keyedName,
+  type Position,
+  saveEntry,
+} from "./journal.ts";
 
 const MAX_RESULT_BYTES = 16 * 2 ** 20;
 const TOO_LARGE = "the results have more than 16 MiB in all: store them elsewhere and return keys";
@@ -37,8 +43,8 @@ interface StoredChild extends Pick<ChildOutcome, "id" | "status">, TypeMarks {
 }
 
 /**
- * The stored outcome of a `children` call. `failed` is replayed until the parent is retried
- * manually, and `all` for good.
+ * The stored outcome of a `children` call. `failed` is replayed until a manual retry of the parent
+ * runs it again, and `all` for good.
  */
 interface Decided {
   readonly budget: number;
@@ -90,7 +96,7 @@ export function childrenCall(
     async open(journal) {
       await asPermanent(label, () => check(options, optionsShape, "invalid options"));
       const items = fingerprintsOf(jobs, (work) => definitions?.nameOf(work) ?? work);
-      const budget = readJob(handle.attempt.record).job.budget?.earlierTasks ?? 0;
+      const budget = budgetOf(handle);
       const list = { handle, journal, label, stored, jobs, items, budget };
       const given = { ...list, trace: telemetry?.trace(), name, onFailure, childCalls };
       return open({ ...given, indexes: indexesOf(given) });
@@ -99,23 +105,24 @@ export function childrenCall(
 }
 
 interface Given extends List {
+  readonly journal: CallJournal;
   readonly childCalls: ChildCalls;
   readonly name: string;
   readonly onFailure: "Fail" | "Continue";
 }
 
-/** Maps each Job of the list to its index in the first execution, and warns if the lists differ. */
+/** Maps each Job of the list to its index in the first execution. Throws if the lists differ. */
 function indexesOf(list: Omit<List, "indexes">): List["indexes"] {
-  const { journal, stored, jobs, items, label, handle } = list;
+  const { journal, stored, jobs, items, label } = list;
   const entry = journal.get(stored);
   if (entry === undefined) return undefined;
   const indexes = entry.items === undefined ? undefined : firstIndexesOf(items, entry.items);
-  const { call, count } = entry.value as Created;
+  const { count } = entry.value as Created;
   // An entry without fingerprints is from an earlier release, so only the length can be compared.
   if (entry.items === undefined ? jobs?.length !== count : indexes === undefined) {
-    const what = `${label} got another list than in the first run, and returns that run's outcomes`;
+    const what = `${label} got other Jobs than in its first run, whose outcomes it has`;
     const fix = 'build the list from the result of a step, as in await step("list", () => query())';
-    warn(handle, "childrenChanged", `${what}: ${fix}`, `${handle.attempt.record.id} ${call}`);
+    throw fatal(new PermanentError(`${what}: ${fix}`));
   }
   return indexes;
 }
@@ -131,7 +138,8 @@ async function open(given: Given): Promise<Replayed | Condition> {
   const read = () => store.waits.outcome(handle.attempt.record, created.call);
   const json = await duringOutage(handle, read);
   const decided: Decided = json === undefined ? created : JSON.parse(json);
-  if (decided.all === undefined && decided.budget !== budget) {
+  const isFinal = decided.position && journal.isFinal(decided.position.order);
+  if (decided.all === undefined && decided.budget !== budget && !isFinal) {
     return conditionOf(given, () => runAgain(given, created));
   }
   if ((decided.all ?? decided.failed) === undefined) return conditionOf(given);

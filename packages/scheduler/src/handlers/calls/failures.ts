@@ -1,231 +1,185 @@
-// Stores the errors that a handler's calls have thrown, so that a replay throws them again. They
-// are stored before the next call starts. They are discarded when the handler itself fails or
-// snoozes, because it then wants those calls to run again.
+// Stores the errors that a handler's calls have thrown, so that a replay throws them again. One
+// rule says when a failed step runs again instead: after the handler has failed, snoozed or hit a
+// rate limit, unless a later call has succeeded and the handler's error was not caused by it.
 
 import { quote } from "@mesh/input";
-import { isSameError } from "../../model/error-pattern.ts";
+import { PermanentError } from "../../model/errors.ts";
 import {
   copyError,
   decodeError,
-  type ErrorCopy,
+  type Encoded,
   errorClasses,
-  noCopy,
+  type Flaw,
+  missingError,
 } from "../../model/replayed-error.ts";
 import { storedName } from "../../model/stored-names.ts";
-import { fieldOf, statusOf } from "../../model/thrown.ts";
-import type { AttemptHandle } from "../attempt/attempt.ts";
-import { rateLimitOf } from "../attempt/rate-limit.ts";
+import { causesOf } from "../../model/thrown.ts";
+import { type AttemptHandle, fatal } from "../attempt/attempt.ts";
+import { RateLimitError } from "../attempt/rate-limit.ts";
 import { RetryAfterError } from "../attempt/retry-after.ts";
-import { warn } from "../attempt/warnings.ts";
 import type { Call, Replayed } from "./call.ts";
-import type { Journal, Position, Round } from "./journal.ts";
+import type { Journal, Origin, Position, Round, StoredCall } from "./journal.ts";
 import { isCurrentRound, roundOf } from "./journal.ts";
 
-/**
- * The most failures that one execution stores, since a handler can repeat a failed step forever.
- */
+/** The most failures that a Job stores, since a handler can repeat a failed step forever. */
 const MAX_FAILURES = 1_000;
-/**
- * Once a handler has thrown this many `RateLimitError`s at the same point outside any step, more
- * stored errors count as the cause, so their steps run again: the recent errors with status 429,
- * and the newest error if no other cause was found.
- */
-const MAX_REFUSALS = 5;
-const ADVICE = "catch an expected failure inside the step, and return it as a result";
 
 /** One journal entry, with the failures that were new when it was written. */
 interface Segment extends Round {
   readonly failures: readonly Failure[];
-  /** Absent if the entry was written at a suspension. */
-  readonly isProvisional?: true;
-  /**
-   * The sequence numbers of failures that caused a rate limit. Their steps run again in a replay.
-   */
+  /** The sequence numbers of earlier failures whose calls run again. */
   readonly forgotten?: readonly number[];
-  /**
-   * If the handler threw `RateLimitError` outside any step: the sequence number of its last
-   * outcome.
-   */
-  readonly refusedAt?: number;
 }
 
-interface Failure extends ErrorCopy {
+interface Failure {
   readonly stored: string;
   readonly name?: string;
   /** Which call with this name failed, from 0. A handler may repeat a failed call. */
   readonly repeat: number;
   readonly position: Position;
+  readonly origin?: Origin;
   /** False for a call from inside a step's function, which a replay may never make again. */
   readonly isOuter?: boolean;
+  readonly error: Encoded;
+  /** In format 8, for an error that was not copied: `flaw` names its class. */
+  readonly isMissing?: true;
+  readonly flaw?: string;
 }
 
-export interface Failures {
-  readonly lastOrder: number;
-  /**
-   * The stored error of this call, if it failed in an earlier execution. Ask only once per call.
-   */
-  replay(call: Call): Replayed | undefined;
-  /** Whether a stored failure with a lower sequence number than `order` has yet to be replayed. */
-  hasEarlier(order: number): boolean;
-  add(
-    item: { readonly call: Call; readonly isNested: boolean },
-    at: Position,
-    error: unknown,
-  ): void;
-  hasUnsaved(): boolean;
-  save(): Promise<void>;
-  saveAtSuspension(): Promise<void>;
-  /**
-   * Saves the failures after a `RateLimitError`, except the one that caused it. Replaying that
-   * failure would pause the queue in every replay.
-   */
-  saveAtRateLimit(error: unknown, lastOrder: number): Promise<void>;
-}
+export type Failures = ReturnType<typeof failuresOf>;
 
-const segmentName = (index: number): string => storedName("error", "errors", `${index}`);
 const orderOf = ({ position }: Failure): number => position.order;
+/** Format 8 wrote the series `errors`, and began it anew in each round. */
+const segmentName = (series: "errors" | "failures", index: number): string =>
+  storedName("error", series, `${index}`);
 
-/**
- * Reads the stored failures. `all` are replayed, and `recent` are those since the last suspension.
- * `stale` are not replayed, because the handler has since failed or snoozed, or they caused a rate
- * limit.
- */
+/** The stored failures that no segment has forgotten, each with whether its round has ended. */
 function readFailures(handle: AttemptHandle, journal: Journal) {
-  const segments: Segment[] = [];
-  const stale: Failure[] = [];
-  let all: Failure[] = [];
-  let recent: Failure[] = [];
-  for (let index = 0; journal.get(segmentName(index)); index += 1) {
-    const segment = journal.get(segmentName(index))?.value as Segment;
-    const isKept = (one: Failure): boolean => !segment.forgotten?.includes(orderOf(one));
-    if (index === segments.length && isCurrentRound(handle, segment)) {
-      segments.push(segment);
-      stale.push(...all.filter((one) => !isKept(one)));
-      all = [...all, ...segment.failures].filter(isKept);
-      recent = segment.isProvisional ? [...recent, ...segment.failures].filter(isKept) : [];
-    } else stale.push(...segment.failures);
+  const read = (series: "errors" | "failures"): Segment[] => {
+    const found: Segment[] = [];
+    for (let last: Segment | undefined; ; last = found.at(-1)) {
+      const next = journal.get(segmentName(series, found.length))?.value as Segment | undefined;
+      if (!next || (last && next.restartCount + next.snoozes < last.restartCount + last.snoozes))
+        return found;
+      found.push(next);
+    }
+  };
+  const [older, segments] = [read("errors"), read("failures")];
+  const stored = new Map<number, readonly [Failure, isEarlier: boolean]>();
+  const forgotten = new Set<number>();
+  let lastOrder = 0;
+  for (const segment of [...older, ...segments]) {
+    const isEarlier = !isCurrentRound(handle, segment);
+    for (const failure of segment.failures) {
+      lastOrder = Math.max(lastOrder, orderOf(failure));
+      // Format 8 repeated every failed step after a round, without a record of that.
+      const entry = older.includes(segment) ? journal.get(failure.stored) : undefined;
+      const wasRepeated = entry && !entry.origin && (isEarlier || failure.isMissing);
+      if (!wasRepeated) stored.set(orderOf(failure), [failure, isEarlier]);
+    }
+    for (const order of segment.forgotten ?? []) {
+      if (stored.delete(order) || !older.includes(segment)) forgotten.add(order);
+    }
   }
-  return { segments, stale, all, recent };
+  return { count: segments.length, stored: [...stored.values()], forgotten, lastOrder };
 }
 
-export function failuresOf(handle: AttemptHandle, journal: Journal): Failures {
+/** `onCertainFlaw` fails the attempt, when the handler needs what a stored error lacks. */
+export function failuresOf(
+  handle: AttemptHandle,
+  journal: Journal,
+  onCertainFlaw: (error: Error) => void,
+) {
   const listed = handle.runtime.definitions?.definitionOf(handle.attempt.record.work)?.errors;
-  const classes = () => errorClasses({ RetryAfterError }, listed);
-  const { segments, stale, all, recent } = readFailures(handle, journal);
-  const unasked = new Map(all.map((one) => [`${one.repeat} ${one.stored}`, one]));
+  const classes = () => errorClasses({ RateLimitError, RetryAfterError }, listed);
+  const { stored, forgotten, lastOrder, ...segments } = readFailures(handle, journal);
+  const isHandled = (one: Failure): boolean => journal.isFollowed(orderOf(one), !one.isOuter);
+  const saved = stored.flatMap(([one, isEarlier]) => (isEarlier && !isHandled(one) ? [] : one));
+  // These are forgotten before any call starts, because its success would count as a later one.
+  const toForget = stored.flatMap(([one]) => (saved.includes(one) ? [] : orderOf(one)));
+  const unsaved: Failure[] = [];
+  const unasked = new Map(saved.map((one) => [`${one.repeat} ${one.stored}`, one]));
   /** The values that this execution's calls have thrown, by sequence number. */
   const thrown = new Map<number, unknown>();
   const repeats = new Map<string, number>();
-  const unsaved: Failure[] = [];
-  let added = 0;
   let writing: Promise<void> = Promise.resolve();
+  let suspect: { readonly order: number; readonly error: Error } | undefined;
 
-  const warnOf = (failure: Failure, flaw?: string, code = "errorNotReplayed"): void => {
-    if (flaw === undefined) return;
-    const step = quote(failure.name ?? failure.stored);
-    warn(handle, code, `the step ${step} has failed, and ${flaw}, or ${ADVICE}`, flaw);
-  };
-  /**
-   * Appends a journal entry with the unsaved failures. Without `fields`, it is skipped if none is
-   * left.
-   */
-  const write = (fields?: Partial<Segment>): Promise<void> => {
+  const hasUnsaved = (): boolean => unsaved.length + toForget.length > 0;
+  const save = (): Promise<void> => {
     const next = async (): Promise<void> => {
-      if (fields === undefined && unsaved.length === 0) return;
-      const own = fields ?? { isProvisional: true };
-      const value: Segment = { ...roundOf(handle), failures: [...unsaved], ...own };
-      await journal.save(segmentName(segments.length), JSON.stringify({ value }));
-      segments.push(value);
-      recent.push(...unsaved.splice(0, value.failures.length));
+      if (!hasUnsaved()) return;
+      const value = { ...roundOf(handle), failures: [...unsaved], forgotten: [...toForget] };
+      await journal.save(segmentName("failures", segments.count), JSON.stringify({ value }));
+      segments.count += 1;
+      saved.push(...unsaved.splice(0, value.failures.length));
+      toForget.splice(0, value.forgotten.length);
     };
     writing = writing.then(next, next);
     return writing;
   };
-  const restore = (failure: Failure): void => {
-    // Warn only of recent errors that cannot be replayed exactly. Older ones were reported already.
-    if (recent.includes(failure)) warnOf(failure, failure.flaw);
-    try {
-      thrown.set(
-        orderOf(failure),
-        decodeError(failure.error, classes(), (flaw) => warnOf(failure, flaw)),
-      );
-    } catch {
-      const flaw = "runs again, because its error's class is gone from errors or was renamed";
-      if (!failure.isMissing) warnOf(failure, `${flaw}: keep the names of classes when minifying`);
-    }
-  };
-  /** The sequence numbers of this failure and of the adjacent failures with the same error. */
-  const seriesOf = (order: number): number[] => {
-    const isSame = (at: number) => thrown.has(at) && isSameError(thrown.get(at), thrown.get(order));
-    const orders = new Set<number>();
-    for (const step of [-1, 1]) for (let at = order; isSame(at); at += step) orders.add(at);
-    return [...orders];
+  const restore = (failure: Failure): unknown => {
+    const onFlaw = ({ text, isCertain }: Flaw): void => {
+      const step = `the step ${quote(failure.name ?? failure.stored)} failed in an earlier run`;
+      const advice = "catch an expected failure inside the step, and return it as a result";
+      const error = fatal(new PermanentError(`${step}, and ${text}, or ${advice}`));
+      suspect ??= { order: orderOf(failure), error };
+      if (!isCertain) return;
+      onCertainFlaw(error);
+      throw error;
+    };
+    const encoded = failure.isMissing ? missingError(failure.flaw) : failure.error;
+    return decodeError(encoded, classes(), onFlaw);
   };
   return {
-    lastOrder: all.reduce((last, one) => Math.max(last, orderOf(one)), 0),
-    replay({ stored }) {
-      const repeat = (repeats.get(stored) ?? -1) + 1;
-      repeats.set(stored, repeat);
-      const failure = unasked.get(`${repeat} ${stored}`);
-      unasked.delete(`${repeat} ${stored}`);
-      if (failure === undefined) {
-        const caught = stale.find(
-          (one) => one.stored === stored && orderOf(one) < journal.lastOrder,
-        );
-        const flaw = "runs again although later steps, such as a fallback, have succeeded";
-        if (caught && !journal.get(stored))
-          warnOf(
-            caught,
-            `${flaw}: after a fallback or an undo, throw only a PermanentError`,
-            "caughtStepRepeated",
-          );
-        return undefined;
-      }
-      const { position } = failure;
-      restore(failure);
-      const read = () => Promise.reject(thrown.get(position.order));
-      return thrown.has(position.order) ? { position, read } : undefined;
+    lastOrder,
+    /** The failed calls that a replay makes again. */
+    calls: saved.map((one): StoredCall => {
+      const { stored: call, isOuter, origin = { after: orderOf(one) - 1 } } = one;
+      return { ...origin, call, order: orderOf(one), ...(!isOuter && { isNested: true }) };
+    }),
+    /** Set once the handler has asked a stored error for something that it may lack. */
+    suspect: () => suspect,
+    /** Whether a failure or timeout stays, although a person has retried the Job. */
+    isFinal: (order: number): boolean => journal.isFollowed(order) && !forgotten.has(order),
+    /** The stored error of this call, if it has one. Ask only once for each call. */
+    replay({ stored: name }: Call): Replayed | undefined {
+      const repeat = (repeats.get(name) ?? -1) + 1;
+      repeats.set(name, repeat);
+      const failure = unasked.get(`${repeat} ${name}`);
+      if (failure === undefined) return undefined;
+      unasked.delete(`${repeat} ${name}`);
+      return { position: failure.position, read: () => Promise.reject(restore(failure)) };
     },
-    hasEarlier: (order) =>
-      [...unasked.values()].some((one) => one.isOuter && !one.isMissing && orderOf(one) < order),
-    add({ call: { stored, name }, isNested }, position, error) {
-      if (added > MAX_FAILURES) return;
-      // The error is copied now, before the handler can edit it.
-      let copy = copyError(error, classes());
-      if (rateLimitOf(error)) copy = noCopy("its error is a RateLimitError: rethrow that");
-      if (++added > MAX_FAILURES)
-        copy = noCopy(`${MAX_FAILURES} have failed before it: use a retry`);
-      const repeat = repeats.get(stored) ?? 0;
-      unsaved.push({ stored, name, repeat, position, isOuter: !isNested, ...copy });
+    /** Notes an error that the handler gets. With `origin`, it is a new failure of that call. */
+    add({ stored: call, name }: Call, position: Position, error: unknown, origin?: Origin): void {
       thrown.set(position.order, error);
+      if (origin === undefined) return;
+      const repeat = repeats.get(call) ?? 0;
+      // The error is copied now, before the handler can edit it.
+      const copy = copyError(error, classes());
+      const isOuter = !origin.isNested;
+      unsaved.push({ stored: call, name, repeat, position, origin, isOuter, error: copy });
     },
-    hasUnsaved: () => unsaved.length > 0,
-    save: () => write(),
-    async saveAtSuspension() {
-      for (const failure of [...recent, ...unsaved]) warnOf(failure, failure.flaw);
-      if (recent.length + unsaved.length > 0) await write({});
+    hasUnsaved,
+    async save(): Promise<void> {
+      if (saved.length + unsaved.length <= MAX_FAILURES) return save();
+      const limit = `a Job can go on after ${MAX_FAILURES} failed steps`;
+      throw fatal(new PermanentError(`${limit}: repeat the work inside one step, or use retries`));
     },
-    async saveAtRateLimit(error, lastOrder) {
-      const ordersOf = (isCause: (value: unknown) => unknown): number[] =>
-        [...thrown].flatMap(([order, value]) => (isCause(value) ? order : []));
-      if (ordersOf((value) => value === error).length > 0) {
-        const forgotten = ordersOf(rateLimitOf);
-        const hasOthers = recent.length > 0 || unsaved.length > forgotten.length;
-        return hasOthers ? write({ isProvisional: true, forgotten }) : undefined;
-      }
-      // The handler threw the `RateLimitError` outside any step, perhaps because of a caught
-      // failure. Infer which failures caused it, so that their steps run again.
-      if (recent.length === 0) return;
-      const [cause = lastOrder] = ordersOf((value) => value === fieldOf(error, "cause"));
-      const forgotten = seriesOf(cause);
-      if (segments.filter(({ refusedAt }) => refusedAt === lastOrder).length + 1 >= MAX_REFUSALS) {
-        const newest = recent.at(-1) as Failure;
-        const flaw = "runs again, because its error may be why the handler keeps throwing a";
-        if (!thrown.has(cause)) warnOf(newest, `${flaw} RateLimitError: throw that inside a step`);
-        if (!thrown.has(cause)) forgotten.push(orderOf(newest), ...seriesOf(orderOf(newest)));
-        forgotten.push(...recent.map(orderOf).filter((at) => statusOf(thrown.get(at)) === 429));
-      }
-      return write({ isProvisional: true, failures: [], forgotten, refusedAt: lastOrder });
+    /**
+     * Applies the rule to a handler that has thrown `error`. A rate limit ends no round, so then
+     * the failures without a later success are forgotten here too.
+     */
+    forget(error: unknown, isRateLimit: boolean): Promise<void> {
+      const causes = causesOf(error);
+      const isCause = (order: number): boolean =>
+        thrown.has(order) && causes.has(thrown.get(order));
+      unsaved.length = 0;
+      const unhandled = isRateLimit ? saved.filter((one) => !isHandled(one)).map(orderOf) : [];
+      const handled = [...thrown.keys()].filter((order) => journal.isFollowed(order, true));
+      toForget.push(...unhandled, ...handled.filter(isCause));
+      return save();
     },
   };
 }

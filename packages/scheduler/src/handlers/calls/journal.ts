@@ -13,7 +13,7 @@ import { storedName } from "../../model/stored-names.ts";
 import type { Outcome } from "../../model/values.ts";
 import { isEncodingError, unstorableOutcome } from "../../stores/encoding-errors.ts";
 import type { JobDataEntry } from "../../stores/job-data.ts";
-import { type AttemptHandle, leaseLost } from "../attempt/attempt.ts";
+import { type AttemptHandle, fatal, leaseLost } from "../attempt/attempt.ts";
 import { duringOutage } from "../attempt/outage.ts";
 
 const MAX_CALLS = 1_000;
@@ -48,26 +48,44 @@ export interface Round {
 }
 
 export interface Timing extends Round {
-  /** The sequence number of the last successful call outside any step before this outcome, or 0. */
-  readonly after: number;
   /**
    * Whether the handler was awaiting no promise outside its calls, such as a timer, at that moment.
    */
   readonly isIdle: boolean;
 }
 
+/** Where in an execution the handler made a call. */
+export interface Origin {
+  /** The highest sequence number among the outcomes received by then, or by a step's start. */
+  readonly after: number;
+  /** Set for a call from inside a step's function. */
+  readonly isNested?: true;
+  /**
+   * Set if a promise outside any step, such as a timer, led to the call while others were pending:
+   * the newest of those, `after` at that moment, and the time since the execution began.
+   */
+  readonly overtook?: { readonly call: string; readonly after: number; readonly ms: number };
+}
+
+/** A call of an earlier execution, by its stored name. `order` is infinite if it has not ended. */
+export type StoredCall = Origin & { readonly call: string; readonly order: number };
+
 export function roundOf({ attempt }: AttemptHandle): Round {
   const state = readJob(attempt.record);
   return { restartCount: currentTask(state).restartCount, snoozes: state.job.snooze?.count ?? 0 };
 }
 
+/** The number of attempts before the Job's last manual retry, which identifies that retry. */
+export const budgetOf = ({ attempt }: AttemptHandle): number =>
+  readJob(attempt.record).job.budget?.earlierTasks ?? 0;
+
 /**
  * Whether the handler has not failed, snoozed or been retried manually since `round`. An attempt
  * that was lost with its worker does not count, because the handler did not ask for another try.
  */
-export function isCurrentRound({ attempt }: AttemptHandle, round: Round): boolean {
-  const state = readJob(attempt.record);
-  if ((state.job.budget?.earlierTasks ?? 0) > round.restartCount) return false;
+export function isCurrentRound(handle: AttemptHandle, round: Round): boolean {
+  const state = readJob(handle.attempt.record);
+  if (budgetOf(handle) > round.restartCount) return false;
   for (let count = round.restartCount; count < currentTask(state).restartCount; count += 1) {
     if (taskAt(state, count)?.failureReason !== "nodeLost") return false;
   }
@@ -80,6 +98,10 @@ export function isCurrentRound({ attempt }: AttemptHandle, round: Round): boolea
 export interface Entry extends Outcome {
   readonly at: Instant;
   readonly position: Position;
+  /** Absent up to format 8. That of a due time also names its call. */
+  readonly origin?: Origin & { readonly call?: string };
+  /** For a due time: that of the attempt that stored it. */
+  readonly restartCount?: number;
   /** For a call of `children`: the fingerprints of its Jobs. */
   readonly items?: string;
   /** In format 8, the parts of a step's result that JSON could not store. */
@@ -104,8 +126,19 @@ export interface Journal {
   save(name: string, json: string, fields?: Partial<Entry>, write?: WriteEntry): Promise<void>;
   /** The highest sequence number among the outcomes that earlier executions have stored. */
   readonly lastOrder: number;
-  /** Whether an earlier execution has stored an outcome with this sequence number. */
-  hasOrder(order: number): boolean;
+  /** The calls that earlier executions have stored. */
+  readonly calls: readonly StoredCall[];
+  /**
+   * Whether a call has succeeded that the handler made after this outcome. One from inside a step
+   * counts only with `isNested`.
+   */
+  isFollowed(order: number, isNested?: boolean): boolean;
+}
+
+/** The journal as one call uses it: its entries get its origin. */
+export interface CallJournal extends Journal {
+  /** Whether a failure or a timeout stays, although a person has retried the Job. */
+  isFinal(order: number): boolean;
 }
 
 export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
@@ -115,6 +148,13 @@ export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
   );
   const entries = new Map<string, Entry>();
   const calls = new Set<string>();
+  const earlier: StoredCall[] = [];
+  const followed = { outer: 0, nested: 0 };
+  const noteSuccess = (name: string, entry: Partial<Entry>, { after, isNested }: Origin): void => {
+    if (BOOKKEEPING.test(name) || (name.endsWith(" (message)") && !("value" in entry))) return;
+    followed.nested = Math.max(followed.nested, after);
+    if (!isNested) followed.outer = Math.max(followed.outer, after);
+  };
   let lastOrder = 0;
   let bytes = 0;
   for (const { name, value, at } of stored) {
@@ -127,10 +167,15 @@ export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
     if (isOutcome && !name.endsWith(" (message)")) bytes += Buffer.byteLength(value);
     if (!BOOKKEEPING.test(name)) calls.add(name);
     entries.set(name, { ...entry, at, position });
+    const origin = entry.origin ?? { after: Math.ceil(position.order) - 1 };
+    const order = isOutcome ? position.order : Infinity;
+    if (entry.origin || !BOOKKEEPING.test(name)) earlier.push({ call: name, order, ...origin });
+    noteSuccess(name, entry, origin);
   }
   return {
+    calls: earlier,
+    isFollowed: (order, isNested) => order <= followed[isNested ? "nested" : "outer"],
     lastOrder,
-    hasOrder: (order) => [...entries.values()].some(({ position }) => position.order === order),
     get: (name) => entries.get(name),
     admit(name) {
       if (calls.has(name) || calls.size < MAX_CALLS) return void calls.add(name);
@@ -146,6 +191,7 @@ export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
     async save(name, json, fields = {}, write = undefined) {
       const entry = { ...JSON.parse(json), ...fields };
       await saveEntry(handle, { kind: "step", name, value: JSON.stringify(entry) }, write);
+      if (fields.origin) noteSuccess(name, entry, fields.origin);
       if (fields.position) handle.hasProgressed = true;
       // Cache only entries without a position, which later calls look up. An outcome is not read
       // again.
@@ -153,6 +199,20 @@ export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
         entries.set(name, { ...entry, at: store.now(), position: { order: 0 } });
     },
   };
+}
+
+export function callJournalOf(
+  handle: AttemptHandle,
+  journal: Journal,
+  call: string,
+  origin: Origin,
+  isFinal: CallJournal["isFinal"],
+): CallJournal {
+  const save: Journal["save"] = (name, json, fields, write) => {
+    const ofDue = name !== call && { ...roundOf(handle), origin: { ...origin, call } };
+    return journal.save(name, json, { ...fields, origin, ...ofDue }, write);
+  };
+  return { ...journal, save, isFinal };
 }
 
 /** The stored name of a call, without the suffix of its kind. */
@@ -169,17 +229,23 @@ export interface DueTime {
   persist(): Promise<void>;
 }
 
+/** A due time that an attempt up to `staleRestartCount` has stored is replaced. */
 export function dueTime(
   journal: Journal,
   stored: string,
   now: Instant,
   first: () => Instant,
+  staleRestartCount = -1,
 ): DueTime {
   const name = storedName("due", stored);
-  const entry = journal.get(name);
+  const current = (): Entry | undefined => {
+    const found = journal.get(name);
+    return (found?.restartCount ?? 0) > staleRestartCount ? found : undefined;
+  };
+  const entry = current();
   const at = entry ? Date.parse(entry.value as string) : first();
   const persist = async (): Promise<void> => {
-    if (!journal.get(name)) await journal.save(name, JSON.stringify({ value: new Date(at) }));
+    if (!current()) await journal.save(name, JSON.stringify({ value: new Date(at) }));
   };
   return { at, since: entry?.at ?? now, isNew: entry === undefined, persist };
 }
@@ -210,7 +276,7 @@ export async function saveEntry(
       isSameJob(stored, record) &&
       currentTask(readJob(stored)).id === currentTask(readJob(record)).id &&
       !isStartedAnew(readJob(record), readJob(stored));
-    if (!isOwn) throw leaseLost(`the step ${quote(entry.name)} was not stored`);
+    if (!isOwn) throw fatal(leaseLost(`the step ${quote(entry.name)} was not stored`));
     record = stored;
   }
 }

@@ -6,9 +6,16 @@ import { asMeshStep, isInHandler, isInStep } from "../../model/handler-frame.ts"
 import { inScope, unseen } from "../../model/neutral-context.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import { isFatal, SNOOZE } from "../attempt/attempt.ts";
-import { callsIn, isRace, plainAwaitsIn, racesOf, useOf } from "./awaits.ts";
-import type { Call, CallControl, Condition, Ready } from "./call.ts";
-import { afterNextPoll, changed, interruptAll, MAX_ABANDONED_MS, throwFrom } from "./call-loop.ts";
+import { callsIn, isInLoser, isRace, plainAwaitsIn, racesOf, useOf } from "./awaits.ts";
+import { type Call, type CallControl, type Condition, RANK, type Ready } from "./call.ts";
+import {
+  afterNextPoll,
+  changed,
+  fail,
+  MAX_ABANDONED_MS,
+  noteReaction,
+  throwFrom,
+} from "./call-loop.ts";
 import {
   type CallState,
   isStopping,
@@ -16,25 +23,39 @@ import {
   pendingOf,
   workingOf,
 } from "./call-state.ts";
-import { failuresOf } from "./failures.ts";
-import { type Journal, loadJournal, type Position, roundOf } from "./journal.ts";
+import { type Failures, failuresOf } from "./failures.ts";
+import {
+  callJournalOf,
+  type Journal,
+  loadJournal,
+  type Position,
+  roundOf,
+  type StoredCall,
+} from "./journal.ts";
 import { newNode, newScope } from "./promise-graph.ts";
+import { detourOf, originOf } from "./replay.ts";
 import { followUnwinding, handled, isUnwinding, markHandled, nextTurn } from "./unwinding.ts";
 
 type Settle = readonly [resolve: (value: unknown) => void, reject: (error: unknown) => void];
 
 /** Starts a call, and returns the promise that the handler awaits. */
 export function begin(state: CallState, call: Call): Promise<unknown> {
-  const { pending, made } = state.outcomes;
+  const { outcomes } = state;
+  const { pending, made } = outcomes;
   const step = `the step ${quote(call.stored)}`;
-  if (state.phase === "closed" || (state.phase === "closing" && workingOf(state).length === 0)) {
-    throw new Error(`${step} did not start: its attempt has ended`);
+  const { watcher } = state;
+  const steps = pendingOf(state, "running").flatMap(({ scope }) => scope ?? []);
+  const isNested = watcher.currentScope()?.isStep ?? (steps.length > 0 && isInStep());
+  // A step that succeeded now would count as the handling of every error before it.
+  if (state.phase === "closed" || (state.phase === "closing" && !isNested)) {
+    if (!state.hasReturned) throw new Error(`${step} did not start: its attempt has ended`);
+    throw new PermanentError(`${step} was called after the handler had returned: await it`);
   }
   const earlier = made.get(call.stored);
   if (earlier) {
     // A loop may repeat a wait that has lost a race. It then continues the same wait.
-    const hasLost = pending.has(earlier.item.call) && useOf(earlier.item.node) === "dropped";
-    if (call.key !== undefined || (call.mayWait && hasLost)) return earlier.promise;
+    const isLoser = pending.has(earlier.item.call) && useOf(earlier.item.node) === "dropped";
+    if (call.key !== undefined || (call.mayWait && isLoser)) return earlier.promise;
     throw new PermanentError(`${step} is used twice: give each step its own name, or a key`);
   }
   if (state.isCompleting()) throw new Error(`${step} follows complete: move it before`);
@@ -43,9 +64,6 @@ export function begin(state: CallState, call: Call): Promise<unknown> {
     settle = functions;
   };
   const promise = handled(unseen(() => new Promise(executor)));
-  const { watcher } = state;
-  const steps = pendingOf(state, "running").flatMap(({ scope }) => scope ?? []);
-  const isNested = watcher.currentScope()?.isStep ?? (steps.length > 0 && isInStep());
   if (call.mayWait && watcher.open()) {
     // Promise tracking starts only now. A step that is already running may contain this wait, or
     // await a function that does, so mark each as possibly blocked.
@@ -54,7 +72,17 @@ export function begin(state: CallState, call: Call): Promise<unknown> {
     for (const { blockers } of steps) blockers.set(newNode("await", watcher.graph), since);
   }
   const node = watcher.add(call, promise);
-  const item: PendingCall = { call, node, isNested, state: "opening" };
+  const [origin, index] = [originOf(state, isNested), outcomes.count++];
+  const item: PendingCall = {
+    call,
+    node,
+    origin,
+    index,
+    madeAt: realTimers.now(),
+    state: "opening",
+  };
+  outcomes.indexes.set(call.stored, index);
+  noteReaction(state);
   pending.set(call, item);
   made.set(call.stored, { item, promise });
   // Clear only the promise-tracking scope, so that a step keeps the caller's `AsyncLocalStorage`.
@@ -73,7 +101,6 @@ async function perform(
     const value = await resultOf(state, item);
     item.handOver = () => {
       outcomes.pending.delete(call);
-      noteResult(state, item);
       resolve(value);
     };
   } catch (error) {
@@ -81,13 +108,11 @@ async function perform(
       const unmet = state.takeSnooze();
       await untilMet(state, item, { since: 0, check: async () => unmet });
     }
-    if (isFatal(error)) {
-      outcomes.late ??= { error, mayBeCaught: false };
-      interruptAll(state);
-    }
+    const wasNotStored = item.position !== undefined && !item.isReplayed && call.kind === "step";
+    // A handler that caught the error of a step that has succeeded would take the wrong branch.
+    if (isFatal(error) || wasNotStored) fail(state, error);
     const isCutShort = loop.interrupted !== undefined || outcomes.signal?.aborted;
     const isOwn = item.position === undefined && error !== SNOOZE && !isCutShort;
-    const wasNotStored = item.position !== undefined && !item.isReplayed && call.kind === "step";
     const position = end(state, item);
     outcomes.hasSnoozed ||= error === SNOOZE;
     const isUnawaited =
@@ -102,11 +127,10 @@ async function perform(
       outcomes.pending.delete(call);
       // The handler may try a failed step again.
       outcomes.made.delete(call.stored);
-      if (isOwn) outcomes.failures?.add(item, position, error);
-      if (!isCutShort && (wasNotStored || !item.node.isUsed))
-        outcomes.unused.push({ error, node: wasNotStored ? undefined : item.node });
+      outcomes.failures?.add(call, position, error, isOwn ? item.origin : undefined);
+      if (!isCutShort && state.phase !== "closed") outcomes.rejections.add(error, item.node);
       const isMarked = state.watcher.graph.isComplete && !outcomes.signal?.aborted;
-      if (isCutShort ? !isMarked : wasNotStored || state.phase === "closed") followUnwinding();
+      if (isCutShort ? !isMarked : state.phase === "closed") followUnwinding();
       reject(error);
     };
   }
@@ -122,7 +146,22 @@ async function resultOf(state: CallState, item: PendingCall): Promise<unknown> {
   await saveFailures(state);
   // A new `children` call reads the abort signal in `open` already, so watch the signal from here.
   if (call.kind === "children" && !journal.get(call.stored)) outcomes.signal ??= watchAbort(state);
-  const found = outcomes.failures?.replay(call) ?? (await call.open(journal));
+  const failures = outcomes.failures as Failures;
+  const replayed = failures.replay(call);
+  // A call that failed can be stored again, with a later outcome.
+  const isMade = ({ call: name, order }: StoredCall): boolean =>
+    name === call.stored && (!replayed || [replayed.position.order, Infinity].includes(order));
+  for (const one of [...outcomes.unmade].filter(isMade)) outcomes.unmade.delete(one);
+  if (!replayed && failures.suspect() && !journal.calls.some((one) => one.call === call.stored)) {
+    await nextTurn();
+    const detour = detourOf(state);
+    if (detour) throw detour;
+  }
+  const found =
+    replayed ??
+    (await call.open(
+      callJournalOf(state.handle, journal, call.stored, item.origin, failures.isFinal),
+    ));
   if ("read" in found) {
     Object.assign(item, { state: "ending", position: found.position, isReplayed: true });
     outcomes.lastOrder = Math.max(outcomes.lastOrder, Math.ceil(found.position.order));
@@ -131,11 +170,14 @@ async function resultOf(state: CallState, item: PendingCall): Promise<unknown> {
   outcomes.signal ??= watchAbort(state);
   // Throw before a wait stores its due time, so that the time counts from a live attempt.
   outcomes.signal.throwIfAborted();
-  const ready = "check" in found ? await untilMet(state, item, found) : found;
+  const held = "run" in found && mayBeInLoser(state, item) ? whenAwaited(found) : found;
+  const ready = "check" in held ? await untilMet(state, item, held) : held;
   if (item.condition && !state.loop.interrupted) await saveFailures(state);
   if (mustHandOver(state, item))
     return (await untilMet(state, item, handOverOf(state))).run(controlOf(state, item));
   outcomes.signal.throwIfAborted();
+  // A delayed step can act on all that has happened before its start.
+  if (call.kind === "step") Object.assign(item.origin, { after: state.loop.lastHanded });
   if (item.state === "opening") item.state = "running";
   changed(state);
   // A step that races against a wait starts after the next poll, so that a message that has already
@@ -146,12 +188,25 @@ async function resultOf(state: CallState, item: PendingCall): Promise<unknown> {
   return ready.run(controlOf(state, item));
 }
 
+/** Whether the step's function has lost a race, or may lose one to an outcome that is stored. */
+const mayBeInLoser = ({ loop, outcomes }: CallState, { node }: PendingCall): boolean =>
+  isInLoser(node) ||
+  (node.owner !== undefined &&
+    loop.lastHanded < outcomes.storedOrder &&
+    racesOf(node.owner, true).length > 0);
+
+/** Holds a step, which the loop starts after the stored outcomes, unless it is dropped. */
+const whenAwaited = ({ run }: Ready): Condition => ({
+  since: 0,
+  check: async ({ now }) => ({ at: now, rank: RANK.first, run }),
+});
+
 /** A handler without a finished step goes on, because a hand-over would repeat all its work. */
 const mustHandOver = ({ handle, loop, phase }: CallState, item: PendingCall): boolean =>
   handle.drain?.hasBegun() === true &&
   loop.last !== undefined &&
   item.call.kind === "step" &&
-  !item.isNested &&
+  !item.origin.isNested &&
   phase === "running" &&
   !loop.interrupted;
 
@@ -167,11 +222,15 @@ const handOverOf = (state: CallState): Condition => ({
   },
 });
 
-async function load({ handle, outcomes }: CallState): Promise<Journal> {
-  outcomes.journal = await loadJournal(handle);
-  outcomes.failures = failuresOf(handle, outcomes.journal);
-  outcomes.lastOrder = Math.max(outcomes.journal.lastOrder, outcomes.failures.lastOrder);
-  return outcomes.journal;
+async function load(state: CallState): Promise<Journal> {
+  const { handle, outcomes } = state;
+  const journal = await loadJournal(handle);
+  const failures = failuresOf(handle, journal, (error) => fail(state, error));
+  for (const one of [...journal.calls, ...failures.calls])
+    if (!one.isNested) outcomes.unmade.add(one);
+  const lastOrder = Math.max(journal.lastOrder, failures.lastOrder);
+  Object.assign(outcomes, { journal, failures, lastOrder, storedOrder: lastOrder });
+  return journal;
 }
 
 /**
@@ -181,7 +240,7 @@ async function load({ handle, outcomes }: CallState): Promise<Journal> {
 async function saveFailures(state: CallState): Promise<void> {
   if (!state.outcomes.failures?.hasUnsaved()) return;
   await nextTurn();
-  if (state.phase === "running" || state.phase === "returned") await state.outcomes.failures.save();
+  if (state.phase !== "closed") await state.outcomes.failures.save();
 }
 
 /**
@@ -222,11 +281,7 @@ function untilMet(state: CallState, item: PendingCall, condition: Condition): Pr
 
 function controlOf(state: CallState, item: PendingCall): CallControl {
   return {
-    end() {
-      const position = end(state, item);
-      noteResult(state, item);
-      return position;
-    },
+    end: () => end(state, item),
     async enter(body) {
       item.scope = newScope(state.watcher.graph, true);
       const value = await state.watcher.enter(() => asMeshStep(body), item.scope);
@@ -242,19 +297,13 @@ function hasGotSuspension({ loop }: CallState, item: PendingCall): boolean {
   return awaitedCall === "yes" || (awaitedCall === "unknown" && isUnwinding());
 }
 
-function noteResult({ outcomes }: CallState, { isNested, position }: PendingCall): void {
-  if (!isNested) outcomes.lastResult = Math.max(outcomes.lastResult, position?.order ?? 0);
-}
-
 /** Assigns the outcome of a call its sequence number and timing, unless it has them already. */
 function end({ handle, outcomes, watcher: { graph } }: CallState, item: PendingCall): Position {
   item.state = "ending";
   if (item.position !== undefined) return item.position;
-  // `isIdle` means that the handler awaits no promise outside its calls, such as a timer. An
-  // incomplete graph may miss such a promise, so there `isIdle` stays false unless such a promise
-  // has won a race.
-  const isIdle = (graph.isComplete || graph.hasPlainWinner) && plainAwaitsIn(graph).length === 0;
-  const timing = { ...roundOf(handle), after: outcomes.lastResult, isIdle };
+  // An incomplete graph may miss a promise that the handler awaits.
+  const isIdle = graph.isComplete && plainAwaitsIn(graph).length === 0;
+  const timing = { ...roundOf(handle), isIdle };
   item.position = { order: ++outcomes.lastOrder, timing };
   return item.position;
 }

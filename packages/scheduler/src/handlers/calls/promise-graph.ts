@@ -28,6 +28,10 @@ export interface Node {
   call?: Call | undefined;
   /** For a `new Promise`: the promise on which its executor has called `then`. */
   wraps?: Node | undefined;
+  /** For an `await`, a call or an async function: the async function that made it, if known. */
+  owner?: Node | undefined;
+  /** Set for a function that has ended as the loser of a race. */
+  wasLost?: boolean;
   /** Set for a `then` that does the work of an `await`, as in code that is compiled to ES2016. */
   actsAsAwait?: boolean;
   /** False if the kind was inferred without a stack, or the promise may not be the handler's. */
@@ -50,13 +54,15 @@ export interface Scope {
 }
 
 export interface Graph {
+  /** Without hooks, the graph has no plain promises. */
+  readonly hasHooks?: true;
   /** False if promises were not tracked for a part of this execution, so some may be missing. */
   readonly isComplete: boolean;
   readonly pending: Map<Node, Promise<unknown> | undefined>;
   /** The combinators that have settled before all of their members. */
   readonly decided: Node[];
-  /** Whether a promise outside any step, such as a timer, has won a race that involved calls. */
-  hasPlainWinner: boolean;
+  /** Called when a promise outside any step, such as a timer, wins a race that involves calls. */
+  onPlainWin?: () => void;
 }
 
 /** Builds the promise graph of one execution of a handler. */

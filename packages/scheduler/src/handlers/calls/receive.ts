@@ -20,7 +20,7 @@ import {
   perPoll,
   RANK,
 } from "./call.ts";
-import { dueTime, type Journal, keyedName, saveEntry } from "./journal.ts";
+import { budgetOf, dueTime, type Journal, keyedName, saveEntry } from "./journal.ts";
 
 const optionsShape = /* @__PURE__ */ mapOf({ timeoutSeconds: duration }, { key: anyValue });
 
@@ -76,10 +76,13 @@ export function receiveCall(
     mayWait: true,
     async open(journal) {
       const entry = journal.get(stored);
-      if (entry) {
-        // An entry without `value` records a timeout, which is not validated.
+      // An entry without `value` records a timeout, which is not validated.
+      const isTimeout = entry !== undefined && !("value" in entry);
+      const restartCount = entry?.position.timing?.restartCount ?? 0;
+      const wasRetried = isTimeout && restartCount < budgetOf(receiver.handle);
+      if (entry && !(wasRetried && !journal.isFinal(entry.position.order))) {
         const value = decodeValue(entry);
-        const read = () => (parse && "value" in entry ? parse(value) : value);
+        const read = () => (parse && !isTimeout ? parse(value) : value);
         return { position: entry.position, read };
       }
       if (!journal.get(storedName("due", stored))) {
@@ -87,7 +90,8 @@ export function receiveCall(
         await asPermanent(`receive ${quote(name)}`, checkOptions);
       }
       const now = await currentTime(receiver.handle);
-      return conditionOf(receiver, journal, { name, stored, options, now, parse });
+      const timedOutIn = entry && restartCount;
+      return conditionOf(receiver, journal, { name, stored, options, now, parse, timedOutIn });
     },
   };
 }
@@ -98,14 +102,16 @@ interface Receiving {
   readonly options: ReceiveOptions;
   readonly now: Instant;
   readonly parse: ParseMessage | undefined;
+  /** The `restartCount` of an earlier timeout, if a manual retry has opened the wait again. */
+  readonly timedOutIn: number | undefined;
 }
 
 function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Condition {
-  const { name, stored, options, now, parse } = given;
+  const { name, stored, options, now, parse, timedOutIn } = given;
   const { handle } = receiver;
   const { waits } = handle.runtime.store;
   const timeout = (): Instant => Math.min(now + durationMs(options.timeoutSeconds), NO_TIMEOUT);
-  const due = dueTime(journal, stored, now, timeout);
+  const due = dueTime(journal, stored, now, timeout, timedOutIn);
   const { at: until, since } = due;
   const ends = receiver.ends.get(name) ?? new Map<string, Instant>();
   receiver.ends.set(name, ends);

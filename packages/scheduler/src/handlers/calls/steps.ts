@@ -5,7 +5,7 @@ import type { StepOptions } from "../../model/handler.ts";
 import { decodeOutcome, encodeOutcome, type Outcome } from "../../model/values.ts";
 import { duration, oneStart, startAtOf } from "../../validation/durations.ts";
 import { anyValue, check } from "../../validation/input.ts";
-import { SNOOZE } from "../attempt/attempt.ts";
+import { fatal, SNOOZE } from "../attempt/attempt.ts";
 import { currentTime } from "../attempt/outage.ts";
 import { type Call, checkCallName, RANK, type Ready } from "./call.ts";
 import type { CallState } from "./call-state.ts";
@@ -28,10 +28,12 @@ export function stepCall(
   const stored = keyedName(name, key);
   const mayWait = (delaySeconds ?? startAt) !== undefined;
   const subject = `the result of the step ${quote(name)}`;
-  const resultOf = ({ error, losses, ...encoded }: Partial<Entry>): unknown => {
+  const resultOf = ({ error, losses, origin, ...encoded }: Partial<Entry>): unknown => {
     if (error === undefined) return decodeValue(withLosses(encoded, losses), subject);
     const what = `the step ${quote(stored)} finished, but its result was not stored`;
-    throw new PermanentError(`${what}: ${error}`);
+    const refusal = new PermanentError(`${what}: ${error}`);
+    // Up to format 8 a handler could catch this, and a Job that waits may have done so.
+    throw origin ? fatal(refusal) : refusal;
   };
   return {
     kind: "step",

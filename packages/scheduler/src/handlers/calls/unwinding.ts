@@ -80,7 +80,11 @@ function collect(): void {
     older = undefined;
     if (followed.size === 0) stop();
   };
-  unseen(() => Promise.resolve().then(() => realTimers.nextTick(end)));
+  afterMicrotasks(end);
+}
+
+export function afterMicrotasks(run: () => void): void {
+  unseen(() => Promise.resolve().then(() => realTimers.nextTick(run)));
 }
 
 function stop(): void {

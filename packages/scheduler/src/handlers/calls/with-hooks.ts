@@ -4,7 +4,7 @@
 import { inScope, running, unseen } from "../../model/neutral-context.ts";
 import { hasUsableHooks, makersOf, tryHooks } from "../../model/promise-hooks.ts";
 import { realTimers } from "../../model/real-timers.ts";
-import { isBranch, isRace, useOf } from "./awaits.ts";
+import { hasLost, isBranch, isRace, useOf } from "./awaits.ts";
 import type { Graph, Node, Scope, Watcher } from "./promise-graph.ts";
 import { link, newNode, newScope, unlink } from "./promise-graph.ts";
 
@@ -14,6 +14,8 @@ const COMBINATOR = /^(race|any|all|allSettled)$/;
  * handler's last step or wait began, unless the outcome of a pending one is still needed.
  */
 const MAX_STRETCH = 2_000;
+/** How deep in the stack the async function that has made a call is looked for. */
+const CALLER_FRAMES = 12;
 const PROMISES_PER_CHARGE = 100;
 /** The least that one execution takes from its handler's allowance of tracked promises. */
 const LEAST_PER_RUN = 500;
@@ -59,8 +61,8 @@ interface HookedNode extends Node {
   endedCalls?: number;
   /** Identifies the code that has called `then` or `new Promise`. */
   site?: string;
-  /** The `new Promise` for which this `then` waits. */
-  wrapper?: Node | undefined;
+  /** Identifies the function in which the promise was created. */
+  within?: string;
   /** Whether `source` is a placeholder for a promise whose creation the graph did not see. */
   hasForeignSource?: boolean;
 }
@@ -73,6 +75,8 @@ let promisesSeen = 0;
 let stopHooks: (() => void) | undefined;
 /** The reaction whose callback is running. */
 let current: HookedNode | undefined;
+/** The promises of the async functions that have begun in this callback, and not awaited yet. */
+const started: HookedNode[] = [];
 
 /**
  * Creates a watcher that uses V8's promise hooks while the handler's allowance lasts. Undefined if
@@ -82,10 +86,10 @@ export function watchWithHooks(allowance: Allowance): Watcher | undefined {
   if (!hasUsableHooks()) return undefined;
   const left = allowance.promises - LEAST_PER_RUN;
   const graph: HookedGraph = {
+    hasHooks: true,
     isComplete: allowance.promises > 0,
     pending: new Map(),
     decided: [],
-    hasPlainWinner: false,
     isOpen: false,
     allowance,
     recent: [],
@@ -115,6 +119,7 @@ export function watchWithHooks(allowance: Allowance): Watcher | undefined {
       Object.setPrototypeOf(promise, CALL_PROMISE);
       if (!graph.isOpen) return node;
       graph.stacksLeft = MAX_STRETCH;
+      node.owner = innermostOf(makersOf(this.add, CALLER_FRAMES));
       const scope = currentScope();
       if (scope) scope.isDetailed ||= call.mayWait;
       // No reset is needed here: the hooks clear this scope by the call's first microtask.
@@ -209,7 +214,9 @@ function init(promise: Tagged, parent: Tagged | undefined): void {
   promise[TAG] = node;
   node.reactions = graph.reactions;
   node.endedCalls = graph.endedCalls;
-  const hasStack = Boolean(isDetailed && (needsStack(graph) || (parent && current?.wrapper)));
+  const hasStack = Boolean(
+    isDetailed && (needsStack(graph) || (parent && current?.actsAsAwait && current.owner)),
+  );
   node.isCertain = hasStack && scope !== graph.presumed;
   const frames = hasStack ? makersOf(init) : [];
   const builtIns = frames.map((frame) => (frame.getLineNumber() ? "" : frame.getFunctionName()));
@@ -225,13 +232,42 @@ function init(promise: Tagged, parent: Tagged | undefined): void {
     // A parent promise that this step created without a node may belong to an async function that
     // has since made a call, so do not take it for a plain promise, such as a timer.
     react(node, source ?? foreignSource(node, scope?.isStep && tag === scope ? "then" : "plain"));
-    if (maker === "then" && COMBINATOR.test(caller)) join(node);
+    if (node.kind === "await" && hasStack) own(node, hasCaller ? code : undefined);
+    else if (maker === "then" && COMBINATOR.test(caller)) join(node);
     else if (node.kind === "then" && caller === "") wrap(node, frames.slice(1));
   } else if (maker === "Promise" || maker === "withResolvers") {
     Object.assign(node, { kind: "plain", site: siteOf(code) });
   } else if (COMBINATOR.test(maker)) {
     graph.recent = [Object.assign(node, { kind: maker, members: [] }), ...graph.recent.slice(0, 3)];
+  } else if (hasCaller && code === frames[0]) {
+    started.push(
+      Object.assign(node, { within: functionOf(code), owner: innermostOf(frames.slice(1)) }),
+    );
   }
+}
+
+const functionOf = (frame: NodeJS.CallSite): string =>
+  `${frame.getFileName()}:${frame.getEnclosingLineNumber()}:${frame.getEnclosingColumnNumber()}`;
+
+/**
+ * The promise of the running async function with this code, which V8 does not report: the one that
+ * has just begun, or else the one that has resumed.
+ */
+const runningIn = (within: string): Node | undefined =>
+  started.findLast((one) => one.within === within && !one.isSettled) ??
+  (current?.within === within ? current.owner : undefined);
+
+const innermostOf = (frames: readonly NodeJS.CallSite[]): Node | undefined =>
+  frames.map((frame) => runningIn(functionOf(frame))).find((owner) => owner !== undefined);
+
+/** Sets the owner of an `await`. Without a frame, the engine resolves a promise with another. */
+function own(reaction: HookedNode, frame: NodeJS.CallSite | undefined): void {
+  const within = frame && functionOf(frame);
+  const owner = within === undefined ? current : runningIn(within);
+  // The `await` of a value that is no promise first wraps it in one, which follows the function's.
+  if (owner === reaction.source) return;
+  Object.assign(reaction, { within, owner });
+  if (started.includes(owner as HookedNode)) started.length = started.indexOf(owner as HookedNode);
 }
 
 const pendingCalls = ({ pending }: Graph): readonly Node[] =>
@@ -277,6 +313,9 @@ function join(member: HookedNode): void {
   const isKnown = into !== undefined && into.scope === member.scope && !into.isSettled;
   Object.assign(member, isKnown ? { kind: "member", into } : { kind: "await" });
   if (isKnown) into.members?.push(member);
+  // Only hooks can stop a function that loses a race, so they stay on for such a handler.
+  const racesFunction = isKnown && isRace(into) && !into.scope?.isStep && isBranch(member);
+  if (racesFunction && pendingCalls(graph).length > 0) graph.allowance.promises = Infinity;
 }
 
 /**
@@ -289,7 +328,7 @@ function wrap(then: HookedNode, callers: readonly NodeJS.CallSite[]): void {
   const builtIn = callers.findIndex((frame) => !frame.getLineNumber());
   const { source, graph } = then;
   const waitFor = (wrapper: Node | undefined): void => {
-    Object.assign(then, { wrapper, actsAsAwait: true });
+    Object.assign(then, { owner: wrapper, actsAsAwait: true });
     if (wrapper) wrapper.wraps = source;
   };
   if (callers[builtIn]?.getFunctionName() === "Promise") {
@@ -299,12 +338,13 @@ function wrap(then: HookedNode, callers: readonly NodeJS.CallSite[]): void {
     const find = (): void =>
       waitFor(made.findLast(({ kind, wraps }) => kind === "plain" && !wraps));
     unseen(() => Promise.resolve().then(find));
-  } else if (current?.site === then.site) waitFor(current.wrapper);
+  } else if (current?.site === then.site) waitFor(current.owner);
 }
 
 function before(promise: Tagged): void {
   const tag = promise[TAG];
   current = nodeIn(tag);
+  started.length = 0;
   running.scope = current ? current.scope : tag;
   if (current === undefined) return;
   const { source, graph } = current;
@@ -328,6 +368,7 @@ function settled(promise: Tagged): void {
   const node = nodeIn(promise[TAG]);
   if (node === undefined) return;
   const { graph, members } = node;
+  node.wasLost = node.kind === "function" && hasLost(node);
   node.isSettled = true;
   graph.pending.delete(node);
   endReaction(node);
@@ -340,7 +381,7 @@ function settled(promise: Tagged): void {
   graph.decided.push(node);
   if (!isRace(node) || !graph.isAfterPlain || node.scope?.isStep) return;
   const mayHaveCalls = node.endedCalls !== graph.endedCalls || pendingCalls(graph).length > 0;
-  graph.hasPlainWinner ||= members.some(({ call }) => call) || (mayHaveCalls && isBranch(node));
+  if (members.some(({ call }) => call) || (mayHaveCalls && isBranch(node))) graph.onPlainWin?.();
 }
 
 function endReaction(reaction: HookedNode): void {

@@ -11,7 +11,7 @@ const steps = /* @__PURE__ */ new AsyncLocalStorage<Scope>();
 const combinators = /* @__PURE__ */ new WeakMap<object, Node>();
 
 export function watchWithoutHooks(): Watcher {
-  const graph: Graph = { isComplete: true, pending: new Map(), decided: [], hasPlainWinner: false };
+  const graph: Graph = { isComplete: true, pending: new Map(), decided: [] };
   return {
     graph,
     enter: (run, scope) => (scope ? steps.run(scope, run) : run()),

@@ -24,7 +24,15 @@ interface Effect extends Run, EffectOptions {
   /** `caught` is a failure that the handler has seen, and that no step has followed yet. */
   state: "inFlight" | "caught" | "final";
   mayRepeat?: boolean;
+  /** Set for a failure once a step that the handler called after getting it has succeeded. */
+  isHandled?: boolean;
 }
+
+/** The class of an error that the handler does not list. */
+export class Unlisted extends TypeError {}
+
+/** Fails the attempt, which is retried. */
+class Outage extends RangeError {}
 
 export type Effects = ReturnType<typeof effectsOf>;
 
@@ -48,19 +56,25 @@ export function effectsOf(program: Program, host: Host) {
   const point = (where: string, mayRefuse = false): void => {
     const [next] = planned;
     if (next === undefined || host.ending() || points++ < next.after) return;
-    if (next.kind === "rateLimit" && !mayRefuse) return;
+    // A failed step that no success has followed runs again, and may then lose a race that it won.
+    const isSettled = runs.every(
+      ({ throws, isChild, isHandled }) => !throws || isChild || isHandled,
+    );
+    if (["rateLimit", "retry"].includes(next.kind) && !(mayRefuse && isSettled)) return;
     planned.shift();
     points = 0;
     notes.push(`${host.now()}: ${next.kind} ${where}`);
     for (const run of runs) allowRepeat(run, next.kind);
     host.interrupt(next.kind);
     if (next.kind === "rateLimit") throw new RateLimitError({ seconds: 60 });
+    if (next.kind === "retry") throw new Outage();
   };
 
   /** The function of a step or a child. */
   const effect = (label: string, values: unknown, options: EffectOptions = {}) => {
     const seen = show(values);
     const caught = runs.filter(({ state }) => state === "caught");
+    const received = runs.filter(({ state }) => state !== "inFlight");
     return async (): Promise<string> => {
       if (host.ending() === "loss") return label;
       if (!options.isChild) for (const run of caught) run.state = "final";
@@ -77,13 +91,14 @@ export function effectsOf(program: Program, host: Host) {
       }
       if (run.throws && (isExcused || !earlier))
         throw Object.assign(new run.throws(label), { label });
+      if (!options.isChild && !host.ending()) for (const run of received) run.isHandled = true;
       return label;
     };
   };
 
   /** Notes a value or an error that the handler has got, and returns it. */
   const got = (value: unknown): unknown => {
-    if (value instanceof RateLimitError) throw value;
+    if (value instanceof RateLimitError || value instanceof Outage) throw value;
     if (host.ending()) return value;
     const words = show(value).split(/[^\w./]+/);
     for (const run of runs) {

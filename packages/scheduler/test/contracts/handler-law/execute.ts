@@ -13,7 +13,14 @@ import { createTestScheduler, memoryStore, type TestScheduler } from "../../../s
 import { START } from "../../support/exchange.ts";
 import { useUpAllowance } from "../../support/one-handler.ts";
 import type { StoreAt } from "../flow.ts";
-import { type EffectOptions, type Effects, effectsOf, type Host, show } from "./effects.ts";
+import {
+  type EffectOptions,
+  type Effects,
+  effectsOf,
+  type Host,
+  show,
+  Unlisted,
+} from "./effects.ts";
 import type { History } from "./oracle.ts";
 import { MAX_DURATION, messagesOf, type Program, STARTS_AT } from "./programs.ts";
 import { sourceOf } from "./source.ts";
@@ -37,8 +44,6 @@ export type Deploy = (service: {
 }) => Driver;
 
 export interface Execution extends History {
-  /** Whether Mesh has warned that a plain await decided a race, which no replay can repeat. */
-  readonly hasPlainWinner: boolean;
   /** The interruptions that took place. */
   readonly notes: readonly string[];
 }
@@ -58,12 +63,9 @@ export async function execute(program: Program, deploy: Deploy): Promise<Executi
   };
   const effects = effectsOf(program, host);
   const { load, lastEnd } = workOf(program, effects, host);
-  let hasPlainWinner = false;
   const driver = deploy({
     load,
-    onEvent(event) {
-      hasPlainWinner ||= event.message?.includes("decided a race") ?? false;
-    },
+    onEvent() {},
     onWrite(method) {
       if (host.now() >= STARTS_AT) effects.point(`before ${method}`);
     },
@@ -85,7 +87,7 @@ export async function execute(program: Program, deploy: Deploy): Promise<Executi
     await driver.runUntil(origin);
     await calls.cancel(earlier.id);
   }
-  await calls.enqueue({ work: "parent", id, input: [], delaySeconds: STARTS_AT, backoffLimit: 0 });
+  await calls.enqueue({ work: "parent", id, input: [], delaySeconds: STARTS_AT, backoffLimit: 3 });
   for (const { name, value, at } of messagesOf(program)) {
     await advance(at);
     if (await isFinished()) break;
@@ -100,7 +102,7 @@ export async function execute(program: Program, deploy: Deploy): Promise<Executi
   const { at, error } = lastEnd();
   const ends = { succeeded: `${at}: returns ${job?.result}`, failed: `${at}: throws ${error}` };
   const end = Reflect.get(ends, `${job?.status}`) ?? `is ${job?.status}`;
-  return { runs: effects.runs, notes: effects.notes, end, hasPlainWinner };
+  return { runs: effects.runs, notes: effects.notes, end };
 }
 
 /** The test scheduler, on which a pause stands for the absence of workers. It is one process. */
@@ -146,7 +148,7 @@ export function onStore(storeAt: StoreAt): Deploy {
       // The promises of the stop are made here, so that they are none of the handler's.
       const stopped = new Promise<void>((resolve) => {
         stop = resolve;
-      }).then(() => worker.stop());
+      }).then(() => worker.stop({ drainSeconds: 0 }));
       const { nextDueAt } = await worker.runDue();
       if (!ending && !isPaused) return nextDueAt?.getTime() ?? Infinity;
       if (ending) await stopped;
@@ -165,7 +167,7 @@ export function onStore(storeAt: StoreAt): Deploy {
       ending: () => ending,
       interrupt(kind) {
         if (kind === "rateLimit") isPaused = true;
-        else {
+        else if (kind !== "retry") {
           ending = kind;
           stop();
         }
@@ -217,7 +219,7 @@ function errorsIn(value: unknown): object[] {
 function workOf(program: Program, { effect, got }: Effects, host: Host) {
   let lastEnd: { readonly at?: number; readonly error?: string } = {};
   let resumptions = 0;
-  const globals = { setImmediate, setTimeout, PermanentError, ChildFailedError };
+  const globals = { setImmediate, setTimeout, PermanentError, ChildFailedError, Unlisted };
   const source = `return async ({ step, receive, children }, at, got, effect) => {\n${sourceOf(program)}\n};`;
   const body = compileFunction(source, Object.keys(globals))(...Object.values(globals));
   // A process knows a handler by its function, so a new function stands for a new process.
@@ -252,7 +254,9 @@ function workOf(program: Program, { effect, got }: Effects, host: Host) {
         return result;
       } catch (error) {
         lastEnd = { at: host.now(), error: show(error) };
-        throw error;
+        // Only an interruption is retried.
+        const isOwn = [TypeError, AggregateError].some((type) => error instanceof type);
+        throw isOwn ? new PermanentError("the program has thrown", { cause: error }) : error;
       }
     };
   const child = (options: EffectOptions) => ({

@@ -34,7 +34,6 @@ export function handlerLaw(
       fc.pre(allowed !== undefined);
       const actual = await execute(program, deploy);
       if (!allowed.some((history) => matches(actual, history))) {
-        fc.pre(!actual.hasPlainWinner);
         throw new Error(explain(actual, allowed));
       }
     });
@@ -45,7 +44,7 @@ export function handlerLaw(
     it("follows when things were sent or due, although no worker ran", () =>
       check(programsWithOutage, Math.ceil(numRuns / 3)));
     if (!hasWorkers) return;
-    it("keeps its path after a stop, a lost worker or a rate limit", () =>
+    it("keeps its path after a stop, a lost worker, a rate limit or a retry", () =>
       check(interruptedPrograms, numRuns));
     it.skipIf(isBun)("is not suspended in a plain await by a stop", () =>
       check(fc.constant(STOPPED_IN_PLAIN_AWAIT), 1),

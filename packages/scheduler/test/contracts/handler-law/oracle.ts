@@ -36,7 +36,7 @@ export interface History {
 }
 
 export interface AllowedHistory extends History {
-  /** These fall on the instant at which the handler ends, and may run once or not at all. */
+  /** These fall on the instant at which the handler ends or their function loses, and may run once or not at all. */
   readonly optional: readonly Run[];
 }
 
@@ -74,6 +74,7 @@ interface Group {
   readonly kind: Combinator["kind"];
   /** The member that has won the race, or made `Promise.all` reject. */
   decidedBy?: number;
+  decidedAt?: number;
 }
 
 interface Scope {
@@ -85,12 +86,15 @@ interface Scope {
   /** Whether nothing awaits this code any longer. */
   readonly isAbandoned: () => boolean;
   readonly isInLostBranch: () => boolean;
+  /** When the function that runs this code has lost a race. It then starts no further call. */
+  readonly lostAt?: () => number | undefined;
   /** Whether the function that made the call has thrown before it awaited that. */
   readonly isLeftBehind?: () => boolean;
 }
 
 interface Wait {
   readonly groups: readonly Group[];
+  readonly lostAt: Scope["lostAt"];
   readonly mailbox?: string;
   /** Set for a delay or children. */
   readonly scope?: Scope;
@@ -109,7 +113,11 @@ interface World {
   readonly unread: Message[];
   /** The times of all events so far, to detect ties. */
   readonly times: Set<number>;
-  readonly runs: (Run & { readonly mayBeCut: () => boolean; readonly isOpen?: () => boolean })[];
+  readonly runs: (Run &
+    Pick<Scope, "lostAt"> & {
+      readonly mayBeCut: () => boolean;
+      readonly isOpen?: () => boolean;
+    })[];
   readonly waits: Set<Wait>;
   /** Outcomes that may decide a combinator, and reach it after an unknown real time. */
   readonly arrivals: Set<() => void>;
@@ -146,6 +154,10 @@ function evaluate(program: Program, choose: (count: number) => number): AllowedH
     world.now = workerAt(world, Math.min(...liveWaits(world).map((wait) => wait.eventAt())));
   }
   const last = world.runs.filter(({ at }) => at === world.now);
+  // A function that has thrown may or may not have lost its race by then.
+  world.isOpen ||= [...world.waits].some(
+    ({ scope, lostAt }) => scope?.isLeftBehind?.() && lostAt?.() !== undefined,
+  );
   if (world.isOpen || last.some((run) => run.isOpen?.())) return undefined;
   // A delay or children that the handler never awaited hold the Job after it has returned.
   // So do those of a loser that has ended, because the Job cannot tell whose they were.
@@ -153,7 +165,9 @@ function evaluate(program: Program, choose: (count: number) => number): AllowedH
     ({ scope }) => scope?.isInLostBranch() === false || scope?.isLeftBehind?.(),
   );
   if (isHeld && !outcome.classes) return undefined;
-  const optional = last.filter((run) => run.mayBeCut());
+  const optional = world.runs.filter(
+    (run) => run.lostAt?.() === run.at || (last.includes(run) && run.mayBeCut()),
+  );
   return {
     runs: world.runs.filter((run) => run.at <= world.now && !optional.includes(run)),
     optional,
@@ -178,15 +192,20 @@ function runInstant(world: World): void {
   }
 }
 
+const isRace = ({ kind }: Group): boolean => kind === "race" || kind === "any";
+
 /** Among the waits of one race, the earlier event comes first. */
 function precedes(a: Wait, b: Wait): boolean {
-  const races = a.groups.filter(({ kind }) => kind === "race" || kind === "any");
+  const races = a.groups.filter(isRace);
   return a.eventAt() < b.eventAt() && races.some((race) => b.groups.includes(race));
 }
 
 /** The waits that no combinator has dropped. */
 const liveWaits = ({ waits }: World): Wait[] =>
-  [...waits].filter(({ groups }) => groups.every(({ decidedBy }) => decidedBy === undefined));
+  [...waits].filter(
+    ({ groups, lostAt }) =>
+      lostAt?.() === undefined && groups.every(({ decidedBy }) => decidedBy === undefined),
+  );
 
 /** The first instant from `at` on at which a worker runs. */
 const workerAt = ({ outage }: World, at: number): number =>
@@ -309,13 +328,16 @@ function runCombinator(
       groups: [...scope.groups, group],
       isAbandoned: () => hasLost() || scope.isAbandoned(),
       isInLostBranch: () => (member.kind === "branch" && hasLost()) || scope.isInLostBranch(),
+      lostAt: () =>
+        scope.lostAt?.() ??
+        (member.kind === "branch" && isRace(group) && hasLost() ? group.decidedAt : undefined),
     };
     const isTimed = hasBranch || nodesOf(member).some(isPlainStep);
     runMember(world, member, inner, (outcome) => {
       const { text, classes } = outcome;
       const decide = (): void => {
         if (group.decidedBy !== undefined) return;
-        group.decidedBy = index;
+        Object.assign(group, { decidedBy: index, decidedAt: world.now });
         settle(outcome);
       };
       if (group.decidedBy !== undefined) return;
@@ -337,6 +359,7 @@ function runCombinator(
 }
 
 function runCall(world: World, call: Call, scope: Scope, settle: Settle): void {
+  if (scope.lostAt?.() !== undefined) return;
   if (call.kind === "step") runStep(world, call, scope, settle);
   if (call.kind === "receive") runReceive(world, call, scope, settle);
   if (call.kind === "children") runChildren(world, call, scope, settle);
@@ -349,16 +372,34 @@ function runStep(world: World, step: Step, scope: Scope, settle: Settle): void {
   const isOpen = (): boolean => throws === "PermanentError" && scope.isAbandoned();
   const proceed = (): void => {
     const mayBeCut = world.hasThrown ? () => true : scope.isInLostBranch;
-    world.runs.push({ label, at: world.now, seen, mayBeCut, isOpen });
-    if (throws) settle({ text: `${throws}(${label}, ${label})`, classes: ["Error", throws] });
+    world.runs.push({
+      label,
+      at: world.now,
+      seen,
+      mayBeCut,
+      isOpen,
+      ...(scope.lostAt && { lostAt: scope.lostAt }),
+    });
+    if (throws)
+      settle({
+        text: `${throws}(${label}, ${label})`,
+        classes: ["Error", throws.replace("Unlisted", "TypeError")],
+      });
     else settle({ text: label });
   };
   const dueAt = delay === undefined ? startAt : noteEvent(world, world.now + delay);
   if (dueAt === undefined) proceed();
-  else world.waits.add({ groups: scope.groups, scope, eventAt: () => dueAt, proceed });
+  else
+    world.waits.add({
+      groups: scope.groups,
+      lostAt: scope.lostAt,
+      scope,
+      eventAt: () => dueAt,
+      proceed,
+    });
 }
 
-function runReceive(world: World, call: Receive, { groups }: Scope, settle: Settle): void {
+function runReceive(world: World, call: Receive, { groups, lostAt }: Scope, settle: Settle): void {
   const mailbox = mailboxOf(call);
   const dueAt = noteEvent(world, world.now + call.timeout);
   const oldest = () => world.unread.find(({ name, at }) => name === mailbox && at < dueAt);
@@ -371,7 +412,7 @@ function runReceive(world: World, call: Receive, { groups }: Scope, settle: Sett
     }
     settle({ text: message?.value ?? "undefined" });
   };
-  world.waits.add({ groups, mailbox, eventAt: () => oldest()?.at ?? dueAt, proceed });
+  world.waits.add({ groups, lostAt, mailbox, eventAt: () => oldest()?.at ?? dueAt, proceed });
 }
 
 /** The children run until the handler ends, even if the call is dropped or has thrown. */
@@ -393,5 +434,11 @@ function runChildren(world: World, call: Children, scope: Scope, settle: Settle)
       settle({ text: `ChildFailedError(${index})`, classes });
     } else settle({ text: list(jobs.map(({ label, fails }) => (fails ? "failed" : label))) });
   };
-  world.waits.add({ groups: scope.groups, scope, eventAt: () => endsAt, proceed });
+  world.waits.add({
+    groups: scope.groups,
+    lostAt: scope.lostAt,
+    scope,
+    eventAt: () => endsAt,
+    proceed,
+  });
 }

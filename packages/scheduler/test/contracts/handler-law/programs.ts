@@ -21,7 +21,7 @@ export interface Program {
 }
 
 export interface Interruption {
-  readonly kind: "stop" | "loss" | "rateLimit";
+  readonly kind: "stop" | "loss" | "rateLimit" | "retry";
   /** How many points pass first: starts and ends of steps, outcomes, and writes to the store. */
   readonly after: number;
 }
@@ -66,7 +66,7 @@ export interface Step {
   /** The real time that its function takes. */
   readonly takes: Pause | null;
   /** Only the first run throws, so that a repeat changes the result. */
-  readonly throws: "TypeError" | "PermanentError" | null;
+  readonly throws: "TypeError" | "PermanentError" | "Unlisted" | null;
 }
 
 export interface Receive {
@@ -115,7 +115,7 @@ export function nodesOf(part: unknown): (Statement | Expression)[] {
 export const isPlainStep = (node: Statement | Expression): boolean =>
   node.kind === "step" && (node.delay ?? node.startAt) === undefined;
 
-/** The names of the steps whose `RateLimitError` is sure to reach the top of the handler. */
+/** The names of the steps whose refusal, by a rate limit or an outage, is sure to reach the top of the handler. */
 export function refusableSteps(nodes: readonly (Statement | Expression)[]): string[] {
   const mayFail = (node: Statement | Expression) =>
     node.kind === "children"
@@ -147,7 +147,10 @@ const stepFields = {
   kind: is("step"),
   name: is("s"),
   takes: oneOf<Step["takes"]>([2, is(null)], [1, pause]),
-  throws: oneOf<Step["throws"]>([5, is(null)], [1, fc.constantFrom("TypeError", "PermanentError")]),
+  throws: oneOf<Step["throws"]>(
+    [5, is(null)],
+    [1, fc.constantFrom("TypeError", "PermanentError", "Unlisted")],
+  ),
 };
 const step = fc.record<Step>(stepFields);
 const delayedStep = oneOf(
@@ -193,7 +196,11 @@ const again = (rival: fc.Arbitrary<Call>) =>
 /** A step that fails, and the fallback that follows it. */
 const recovery = fc.record({
   kind: is("try"),
-  body: listOf(awaited(fc.record<Step>({ ...stepFields, throws: is("TypeError") })), 1, 1),
+  body: listOf(
+    awaited(fc.record<Step>({ ...stepFields, throws: fc.constantFrom("TypeError", "Unlisted") })),
+    1,
+    1,
+  ),
   type: is("TypeError"),
   fallback: listOf(awaited(call), 0, 2),
 });
@@ -248,7 +255,7 @@ export const programsWithOutage: fc.Arbitrary<Program> = fc
   .map(numbered);
 
 const interruption = fc.record<Interruption>({
-  kind: fc.constantFrom("stop", "loss", "rateLimit"),
+  kind: fc.constantFrom("stop", "loss", "rateLimit", "retry"),
   after: oneOf([3, fc.nat(5)], [1, fc.nat(30)]),
 });
 
@@ -266,10 +273,18 @@ function withTwoRefusals(all: readonly Interruption[]): Interruption[] {
   return all.filter(({ kind }, index) => kind !== "rateLimit" || index <= second);
 }
 
-/** Programs of both kinds, with up to three interruptions. */
+/** A handled failure, and then steps that can be refused. */
+const programsWithRecovery: fc.Arbitrary<Program> = fc
+  .record({
+    body: listOf(oneOf<Statement>([1, recovery], [1, awaited(call)]), 2, 4),
+    ...circumstances,
+  })
+  .map(numbered);
+
+/** Programs of all kinds, with up to three interruptions. */
 export const interruptedPrograms: fc.Arbitrary<Program> = fc
   .tuple(
-    oneOf([3, programs], [1, programsWithOutage]),
+    oneOf([3, programs], [1, programsWithOutage], [1, programsWithRecovery]),
     listOf(interruption, 1, 3).map(withOneLoss).map(withTwoRefusals),
   )
   .map(([program, interruptions]) => ({ ...program, interruptions }));

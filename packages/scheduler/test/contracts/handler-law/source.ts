@@ -4,8 +4,8 @@ import type { Block, Call, Expression, Program, Statement } from "./programs.ts"
  * The body of the handler, as JavaScript. The same text is run and printed.
  *
  * `seen` collects what a branch has awaited. `effect(label, seen)` returns the function of a step,
- * which records its run together with those values. `got` notes an outcome and rethrows a
- * `RateLimitError`, and `at` turns a time of the program into a date.
+ * which records its run together with those values. `got` notes an outcome and rethrows an
+ * interruption, and `at` turns a time of the program into a date.
  */
 export function sourceOf({ body }: Program): string {
   return functionBody(body, 0).join("\n");

@@ -1,0 +1,79 @@
+// Ends the calls of a handler that has returned or thrown, and stores what a replay needs.
+
+import { quote } from "@mesh/input";
+import { PermanentError } from "../../model/errors.ts";
+import { waitAtMost } from "../../runtime/clock.ts";
+import { rateLimitOf } from "../attempt/rate-limit.ts";
+import { isRace, useOf } from "./awaits.ts";
+import type { Unmet } from "./call.ts";
+import { changed, interruptAll, MAX_ABANDONED_MS } from "./call-loop.ts";
+import {
+  type CallState,
+  isStopping,
+  type PendingCall,
+  pendingOf,
+  workingOf,
+} from "./call-state.ts";
+import { detourOf } from "./replay.ts";
+
+/** The state of a handler's steps and waits when the handler has ended. */
+export interface CallsEnding {
+  /** What the Job waits for. */
+  readonly unmet?: readonly Unmet[] | undefined;
+  /** An error that fails the attempt even if the handler has returned normally. */
+  readonly lateError?: unknown;
+}
+
+export async function close(
+  state: CallState,
+  ending: { readonly error?: unknown } | undefined,
+  isSnoozed: () => boolean,
+): Promise<CallsEnding> {
+  const { outcomes, loop } = state;
+  const isRefused = rateLimitOf(ending?.error) !== undefined;
+  const isStopped = isStopping(state);
+  const isDone = (): boolean => !ending && !isSnoozed() && !loop.interrupted;
+  const mistake = loop.interrupted ? undefined : detourOf(state);
+  const untilIdle = (phase: CallState["phase"]): Promise<void> =>
+    new Promise((onIdle) => changed(Object.assign(state, { phase, onIdle })));
+  const hasWaits = pendingOf(state).some(({ call }) => call.mayWait);
+  if (!ending && !mistake && !outcomes.isStopped && !loop.interrupted && hasWaits)
+    await untilIdle("returned");
+  state.hasReturned = isDone();
+  // Wait for running steps, so that none runs a second time, and none fails unnoticed.
+  if (isDone() ? workingOf(state).some(isWanted) : outcomes.pending.size > 0)
+    await waitAtMost(untilIdle("closing"), MAX_ABANDONED_MS);
+  const unfinished = workingOf(state).filter(isWanted).map(unfinishedError);
+  const ignored = [...(await outcomes.rejections.close()), ...unfinished];
+  state.phase = "closed";
+  // If the handler caught a call's shutdown error and returned, its work is not done: fail it.
+  const own = isDone() ? (outcomes.isStopped ? [outcomes.signal?.reason] : ignored) : [];
+  // `late` is the `PermanentError` of a call that the handler did not wait for. After a rate limit
+  // the handler runs again, so ignore that error if the handler may catch it then.
+  const { failures, late } = outcomes;
+  const uncaught = isRefused && late?.mayBeCaught ? undefined : late?.error;
+  const lateError = mistake ?? uncaught ?? (own.length > 0 ? (own[0] ?? new Error()) : undefined);
+  const unmet = loop.suspendedFor;
+  if (pendingOf(state).some(({ call, condition }) => call.mayWait || condition))
+    interruptAll(state);
+  try {
+    if (!lateError && unmet) await failures?.save();
+    else if (!isRefused && (isStopped || outcomes.isStopped)) await failures?.save();
+    else if (ending || lateError)
+      await failures?.forget(
+        lateError ? { errors: [lateError, ...own] } : ending?.error,
+        isRefused,
+      );
+  } catch (error) {
+    return { lateError: lateError ?? (ending && !isRefused ? undefined : error) };
+  }
+  return { unmet, lateError };
+}
+
+const isWanted = ({ node }: PendingCall): boolean =>
+  useOf(node) !== "dropped" && ![...node.users].some(({ into }) => into && isRace(into));
+
+function unfinishedError({ call }: PendingCall): Error {
+  const when = `${MAX_ABANDONED_MS / 60_000} minutes after the handler had returned`;
+  return new PermanentError(`the step ${quote(call.name)} still ran ${when}: await it`);
+}

@@ -1,0 +1,192 @@
+// When a failed step runs again, and what a replay of its error may not do.
+import { setTimeout } from "node:timers/promises";
+import { describe, expect, it } from "vitest";
+import { type HandlerContext, RateLimitError } from "../../src/index.ts";
+import { EVERY_TRACKING } from "../support/one-handler.ts";
+
+const DAY = { timeoutSeconds: 86_400 };
+const LONG = { timeoutSeconds: 1e7 };
+
+class ApiError extends Error {
+  isSoft(): boolean {
+    return true;
+  }
+}
+class Declined extends ApiError {}
+class Unrelated extends Error {}
+
+/** `run(name, times)` is a step that fails so often. `calls` lists the runs of all of them. */
+function stepsOf(makeError: () => unknown = () => new Declined("no")) {
+  const calls: string[] = [];
+  const runner =
+    ({ step }: HandlerContext) =>
+    (name: string, times = 0, options = {}) =>
+      step(
+        name,
+        () => {
+          calls.push(name);
+          if (calls.filter((call) => call === name).length <= times) throw makeError();
+        },
+        options,
+      );
+  return { calls, runner };
+}
+type Run = ReturnType<ReturnType<typeof stepsOf>["runner"]>;
+
+describe.each(EVERY_TRACKING)("%s", (_, schedulerOf) => {
+  describe.each(["a retry", "a manual retry", "a rate limit", "a snooze"])("after %s", (how) => {
+    /** Each body returns the errors for which the handler ends, in its first run. */
+    it.each<[string, (run: Run) => Promise<unknown[]>, string]>([
+      ["without a later step runs again", async (run) => [await run("a", 1).catch(() => 0)], "a a"],
+      [
+        "with a fallback stays failed",
+        async (run) => [await run("a", 1).catch(() => run("b"))],
+        "a b",
+      ],
+      [
+        "whose fallback has failed runs again",
+        async (run) => [await run("a", 1).catch(() => run("b", 1).catch((error) => error))],
+        "a b a",
+      ],
+      [
+        "beside a slower one runs again",
+        async (run) => [(await Promise.allSettled([run("a", 1), run("b", 1), run("c")])).length],
+        "a b c a b",
+      ],
+      [
+        "that is a cause runs again",
+        async (run) => {
+          const errors = [await run("a", 1).catch((error) => error)];
+          await run("b", 1).catch(() => {});
+          errors.push(await run("c", 1).catch((error) => error));
+          await run("d");
+          return errors;
+        },
+        how === "a snooze" ? "a b c d" : "a b c d a c",
+      ],
+    ])("a failed step %s", async (_, body, expected) => {
+      const { calls, runner } = stepsOf();
+      let ends = 0;
+      const backoffLimit = how === "a retry" ? 2 : 0;
+      const handler = async (context: HandlerContext) => {
+        const cause = new AggregateError(await body(runner(context)));
+        // The second ending shows that what was decided at the first one holds.
+        if (++ends > 2) return undefined;
+        if (how === "a snooze") return context.snooze({ seconds: 1 });
+        throw how === "a rate limit"
+          ? new RateLimitError({ seconds: 1, cause })
+          : new Error("not shipped", { cause });
+      };
+      const { run, test } = await schedulerOf(handler, { defaults: { backoffLimit } });
+      let job = await run();
+      while (how === "a manual retry" && (await test.retry(job.id)))
+        job = await test.waitFor(job.id, LONG);
+      expect([job.status, calls.join(" ")]).toEqual(["succeeded", expected]);
+    });
+  });
+
+  it("one retry repeats all the failed steps of parallel functions", async () => {
+    const { calls, runner } = stepsOf();
+    const handler = (context: HandlerContext) =>
+      Promise.all(
+        [0, 1, 2, 3, 4, 5].map(async (index) => {
+          await context.step(`load ${index}`, () => setTimeout(index * 5));
+          await runner(context)(`send ${index}`, index % 2);
+          await runner(context)(`note ${index}`);
+        }),
+      );
+    const { run } = await schedulerOf(handler, { defaults: { backoffLimit: 3 } });
+    expect([(await run()).status, calls.length]).toEqual(["succeeded", 15]);
+  });
+
+  describe("with an unlisted class", () => {
+    async function outcomeOf(isDeclined: (error: never) => boolean, makeError?: () => unknown) {
+      const { calls, runner } = stepsOf(makeError);
+      const { run } = await schedulerOf(async (context) => {
+        const declined: unknown = await runner(context)("card", 1).catch(isDeclined as never);
+        await context.receive("go", DAY);
+        await runner(context)(declined ? "invoice" : "ship");
+      });
+      const { status, message } = await run();
+      return [status, calls.join(" "), message];
+    }
+
+    it.each<[string, (error: ApiError) => boolean]>([
+      ["Error", (error) => error instanceof Error],
+      ["another class", (error) => !(error instanceof Unrelated)],
+      ["its message", (error) => error.message === "no"],
+      ["the name of its class", (error) => error.constructor.name === "Declined"],
+    ])("a test for %s holds", async (_, test) => {
+      expect(await outcomeOf(test)).toEqual(["succeeded", "card invoice", undefined]);
+    });
+
+    it.each<[string, (error: ApiError) => boolean, (() => unknown)?]>([
+      ["its class", (error) => error instanceof Declined],
+      ["a base class", (error) => error instanceof ApiError],
+      ["a method", (error) => error.isSoft()],
+      [
+        "the class of its cause",
+        (error) => error.cause instanceof Declined,
+        () => new Error("no", { cause: new Declined() }),
+      ],
+    ])("a test for %s fails the Job before a wrong step", async (_, test, makeError) => {
+      const named = expect.stringMatching(/PermanentError.*"card".*Declined/);
+      expect(await outcomeOf(test, makeError)).toEqual(["failed", "card", named]);
+    });
+  });
+
+  it.each(["step", "return"])("a branch on an omitted field fails before its %s", async (other) => {
+    const config = { url: "/cards", headers: {} };
+    const { calls, runner } = stepsOf(() => Object.assign(new Error("no"), { config }));
+    const { run } = await schedulerOf(async (context) => {
+      const run = runner(context);
+      const error = await run("card", 1).catch((caught) => caught);
+      if (error.config.url !== "/cards") return other === "step" && run("wrong");
+      await run("invoice");
+      return context.receive("go", DAY);
+    });
+    expect([(await run()).message, calls]).toEqual([
+      expect.stringContaining("omits url"),
+      ["card", "invoice"],
+    ]);
+  });
+
+  it.each([
+    ["opens again", false, "yes"],
+    ["stays timed out after a later step", true, undefined],
+  ])("after a manual retry, a wait %s", async (_, escalates, expected) => {
+    const { run, test } = await schedulerOf(async ({ receive, step }) => {
+      const approval = await receive("approval", DAY);
+      if (approval !== undefined) return approval;
+      if (escalates) await step("escalate", () => {});
+      throw new Error("nobody approved");
+    });
+    const { id } = await run();
+    for (const sends of [false, true]) {
+      const since = test.now.getTime();
+      await test.retry(id);
+      await test.runUntil(since + 3_600_000);
+      if (sends && !escalates) await test.send(id, "approval", "yes");
+      const { result } = await test.waitFor(id, LONG);
+      if (sends) expect(result).toBe(expected);
+      else expect(test.now.getTime() - since).toBe(escalates ? 3_600_000 : 86_400_000);
+    }
+  });
+
+  it.each([
+    ["has a fallback", false, 1],
+    ["is the cause", true, 2],
+  ])("a manual retry and a failed child that %s", async (_, isCause, expected) => {
+    let charges = 0;
+    const { run, test } = await schedulerOf(async ({ children, step, input }) => {
+      if (input === "child") throw new Error(`declined ${++charges}`);
+      const cause = await children("card", [{ work: "a", input: "child" }]).catch((error) => error);
+      await step("invoice", () => {});
+      throw new Error("not shipped", isCause ? { cause } : {});
+    });
+    const { id } = await run();
+    await test.retry(id);
+    await test.waitFor(id, LONG);
+    expect(charges).toBe(expected);
+  });
+});

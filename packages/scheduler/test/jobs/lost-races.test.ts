@@ -1,0 +1,165 @@
+// Races that a timer or a whole function takes part in.
+import { setTimeout } from "node:timers/promises";
+import { describe, expect, it } from "vitest";
+import type { HandlerContext } from "../../src/index.ts";
+import { EVERY_TRACKING, WATCHED_OR_NOT, schedulerOf as watched } from "../support/one-handler.ts";
+import { isBun } from "../support/runtime.ts";
+
+const DAY = { timeoutSeconds: 86_400 };
+const traced = async <T>(run: () => Promise<T>): Promise<T> => await run();
+
+type Limit = (call: Promise<unknown>, ms: number) => Promise<unknown>;
+const LIMITS: [string, Limit][] = [
+  ["Promise.race", (call, ms) => Promise.race([call, setTimeout(ms, "timeout")])],
+  ["a wrapped call", (call, ms) => Promise.race([traced(() => call), setTimeout(ms, "timeout")])],
+  [
+    "new Promise",
+    (call, ms) =>
+      new Promise((resolve, reject) => {
+        globalThis.setTimeout(resolve, ms, "timeout");
+        call.then(resolve, reject);
+      }),
+  ],
+];
+
+describe.each(EVERY_TRACKING)("%s", (_, schedulerOf) => {
+  describe.each(LIMITS)("a step that has lost against a timer in %s", (_, limit) => {
+    it.each(["a wait", "a retry"])("has lost after %s too", async (how) => {
+      const calls: string[] = [];
+      async function handler({ step, receive, attempt }: HandlerContext) {
+        const verdict = await limit(
+          step("screen", () => setTimeout(120, "clear")),
+          30,
+        );
+        if (verdict !== "timeout") return step("pay", () => calls.push("pay"));
+        await step("review", () => calls.push("review"));
+        if (how === "a wait") await receive("reviewed", DAY);
+        else if (attempt === 1) throw new Error("down");
+        return verdict;
+      }
+      const { run } = await schedulerOf(handler, { defaults: { backoffLimit: 1 } });
+      expect([(await run()).result, calls]).toEqual(["timeout", ["review"]]);
+    });
+
+    it("wins in the retry of an attempt that the timer has failed", async () => {
+      async function handler({ step }: HandlerContext) {
+        const verdict = await limit(
+          step("screen", () => setTimeout(120, "clear")),
+          30,
+        );
+        if (verdict === "timeout") throw new Error("too slow");
+        return verdict;
+      }
+      const { run } = await schedulerOf(handler, { defaults: { backoffLimit: 1 } });
+      expect((await run()).result).toBe("clear");
+    });
+  });
+
+  it.each(["added", "removed"])(
+    "a deploy that has %s a step after a timer works",
+    async (change) => {
+      const calls: string[] = [];
+      const { run } = await schedulerOf(
+        async ({ step, attempt }) => {
+          const note = (name: string) => step(name, () => calls.push(name));
+          const later = async () => {
+            await setTimeout(10);
+            if (attempt === 2) await note("new");
+            if (attempt === 1 || change === "added") await note("old");
+          };
+          await Promise.all([step("slow", () => setTimeout(60)), later()]);
+          if (attempt === 1) throw new Error("down");
+        },
+        { defaults: { backoffLimit: 1 } },
+      );
+      expect([(await run()).status, calls]).toEqual(["succeeded", ["old", "new"]]);
+    },
+  );
+});
+
+it("a step that has beaten a timer wins again after a deploy has removed the step before", async () => {
+  let runs = 0;
+  const { run } = watched(async ({ step, receive }) => {
+    if (++runs === 1) await step("removed", () => {});
+    const verdict = await Promise.race([step("screen", () => "clear"), setTimeout(300, "timeout")]);
+    await receive("go", DAY);
+    return verdict;
+  });
+  expect((await run()).result).toBe("clear");
+});
+
+it.skipIf(isBun)("a timer's win holds although the step ended before the next call", async () => {
+  const { run } = watched(async ({ step, receive }) => {
+    const screen = step("screen", () => setTimeout(60, "clear"));
+    const verdict = await Promise.race([screen, setTimeout(20, "timeout")]);
+    await setTimeout(100);
+    await receive(verdict, DAY);
+    return verdict;
+  });
+  expect((await run()).result).toBe("timeout");
+});
+
+describe.skipIf(isBun).each(WATCHED_OR_NOT)(
+  "a function that loses a race, %s",
+  (_, schedulerOf) => {
+    type Loser = (step: HandlerContext["step"], note: () => unknown) => Promise<unknown>;
+    const later = { delaySeconds: 100_000 };
+
+    it.each<[string, Loser]>([
+      ["in a wrapper", (step, note) => traced(() => traced(() => step("a", note, later)))],
+      ["that returns its call", async (step, note) => step("a", note, later)],
+      ["after a then", (step, note) => step("b", () => {}).then(() => step("a", note, later))],
+      [
+        "after other steps",
+        async (step, note) => [await step("b", () => {}), await null, await step("a", note, later)],
+      ],
+      [
+        "that it has not awaited yet",
+        async (step, note) => {
+          const early = step("a", note, later);
+          await step("b", note, later);
+          await early;
+        },
+      ],
+    ])("does not start a delayed step %s", async (_, loser) => {
+      const calls: string[] = [];
+      const { run } = await schedulerOf(async ({ step, receive }) => {
+        const cancel = loser(step, () => calls.push("cancel"));
+        await step("mail", () => {});
+        await Promise.race([traced(() => receive("paid", DAY)), cancel]);
+        await step("ship", () => calls.push("ship"), { delaySeconds: 200_000 });
+      });
+      expect([(await run()).status, calls]).toEqual(["succeeded", ["ship"]]);
+    });
+
+    it("goes on if it is awaited again, as in a pool", async () => {
+      const calls: number[] = [];
+      const { run } = await schedulerOf(async ({ step }) => {
+        const running = new Set<Promise<unknown>>();
+        for (const index of [1, 2, 3, 4]) {
+          const task: Promise<boolean> = traced(async () => {
+            await step(`wait ${index}`, () => {}, { delaySeconds: index });
+            await step(`send ${index}`, () => calls.push(index));
+          }).then(() => running.delete(task));
+          if (running.add(task).size === 2) await Promise.race(running);
+        }
+        await Promise.all(running);
+      });
+      expect([(await run()).status, calls]).toEqual(["succeeded", [1, 2, 3, 4]]);
+    });
+  },
+);
+
+it.skipIf(isBun)("a loser starts no plain step either, also after a hundred Jobs", async () => {
+  let charges = 0;
+  const { run } = watched(async ({ step, input }) => {
+    const card = async () => {
+      await step("authorize", () => input && setTimeout(40));
+      await step("charge", () => input && ++charges);
+    };
+    await Promise.race([card(), setTimeout(input ? 10 : 60_000, 0, { ref: false })]);
+    await step("next", () => input && setTimeout(80));
+  });
+  for (let count = 0; count < 100; count += 1) await run(false);
+  expect([(await run(true)).status, charges]).toEqual(["succeeded", 0]);
+});
