@@ -21,8 +21,16 @@ export type Encoded =
   | readonly ["map", readonly Encoded[], "Headers"]
   | readonly ["instance", string, readonly Field[], LostClass?];
 
-/** A class that was not listed, its methods, and its base classes that were not listed either. */
-type LostClass = readonly [name: string, methods: readonly string[], bases?: readonly string[]];
+/**
+ * A class that was not listed, its methods, its base classes that were not listed either, and
+ * whether it is no `class … extends Error`, so that `onInstanceTest` cannot see a test for it.
+ */
+type LostClass = readonly [
+  name: string,
+  methods: readonly string[],
+  bases?: readonly string[],
+  isUnseen?: boolean,
+];
 
 type Field = readonly [key: string | readonly [symbol: string], Encoded, isEnumerable: boolean];
 
@@ -164,7 +172,8 @@ function lostClassOf(value: object, classes: ErrorClasses) {
       (typeof member.value === "function" ? methods : getters).push(key);
     }
   }
-  const type: LostClass = [name, methods, names.slice(1)];
+  const isUnseen = !Object.prototype.isPrototypeOf.call(Error, classOf(value));
+  const type: LostClass = [name, methods, names.slice(1), isUnseen];
   return { type, getters: value instanceof Error ? getters : [] };
 }
 
@@ -256,7 +265,7 @@ function emptyInstance(
   classes: ErrorClasses,
   onFlaw: (flaw: Flaw) => void,
 ): object {
-  const [lostName = name.replace("listed ", ""), , bases = []] = lost ?? [];
+  const [lostName = name.replace("listed ", ""), , bases = [], isUnseen] = lost ?? [];
   // A class may have been listed since, to repair a Job that failed for its lack.
   const own = classes.get(lost ? `listed ${lostName}` : name);
   const type = own ?? classes.get(name) ?? Error;
@@ -268,12 +277,18 @@ function emptyInstance(
     onFlaw({ text: "its error was too large or could not be stored: throw another" });
   if (own || lostName === "") return instance;
   const standIn = Object.defineProperty(() => {}, "name", { value: lostName });
-  Object.setPrototypeOf(
-    instance,
-    Object.create(type.prototype, { constructor: { value: standIn } }),
-  );
   const fix = `add errors: [${lostName}] to defineWork`;
   const text = `the handler depends on its class ${lostName}: ${fix}`;
+  const suspecting =
+    <T>(value: T) =>
+    (): T => {
+      onFlaw({ text });
+      return value;
+    };
+  const prototype = Object.create(type.prototype, { constructor: { get: suspecting(standIn) } });
+  // Each `instanceof` asks the prototype for the next.
+  const trap = { getPrototypeOf: suspecting(type.prototype) };
+  Object.setPrototypeOf(instance, isUnseen ? new Proxy(prototype, trap) : prototype);
   onInstanceTest(instance, (tested) => {
     if (![...classes.values()].includes(tested))
       onFlaw({ text, isCertain: [lostName, ...bases].includes(tested.name) });

@@ -14,6 +14,9 @@ class ApiError extends Error {
 }
 class Declined extends ApiError {}
 class Unrelated extends Error {}
+class Refusal {
+  readonly code = 51;
+}
 
 /** `run(name, times)` is a step that fails so often. `calls` lists the runs of all of them. */
 function stepsOf(makeError: () => unknown = () => new Declined("no")) {
@@ -134,6 +137,35 @@ describe.each(EVERY_TRACKING)("%s", (_, schedulerOf) => {
       expect(await outcomeOf(test, makeError)).toEqual(["failed", "card", named]);
     });
   });
+
+  it.each<[string, unknown, (error: object) => boolean]>([
+    ["constructor", new Declined(), (error) => error.constructor === Declined],
+    ["class that is no Error", new Refusal(), (error) => error instanceof Refusal],
+  ])("a branch on an unlisted %s fails before its step", async (_, thrown, isDeclined) => {
+    const { calls, runner } = stepsOf(() => thrown);
+    const { run } = await schedulerOf(async (context) => {
+      const run = runner(context);
+      await run("card", 1).catch((error) => run(isDeclined(error) ? "invoice" : "cancel"));
+      await context.receive("go", DAY);
+    });
+    const named = expect.stringContaining(`errors: [${Object(thrown).constructor.name}]`);
+    expect([(await run()).message, calls]).toEqual([named, ["card", "invoice"]]);
+  });
+
+  it.each([false, true])(
+    "a retry that repeats nothing is reported (cause: %s)",
+    async (hasCause) => {
+      const { runner } = stepsOf();
+      async function handler(context: HandlerContext) {
+        const cause = await runner(context)("a", 1).catch((error) => error);
+        await runner(context)("b");
+        if (cause) throw new Error("some have failed", hasCause ? { cause } : {});
+      }
+      const { run, warnings } = await schedulerOf(handler, { defaults: { backoffLimit: 1 } });
+      const expected = hasCause ? ["succeeded", []] : ["failed", ["failedStepKept"]];
+      expect([(await run()).status, warnings()]).toEqual(expected);
+    },
+  );
 
   it.each(["step", "return"])("a branch on an omitted field fails before its %s", async (other) => {
     const config = { url: "/cards", headers: {} };

@@ -1,7 +1,7 @@
 // Races that a timer or a whole function takes part in.
 import { setTimeout } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
-import type { HandlerContext } from "../../src/index.ts";
+import { type HandlerContext, RateLimitError } from "../../src/index.ts";
 import { EVERY_TRACKING, WATCHED_OR_NOT, schedulerOf as watched } from "../support/one-handler.ts";
 import { isBun } from "../support/runtime.ts";
 
@@ -41,6 +41,20 @@ describe.each(EVERY_TRACKING)("%s", (_, schedulerOf) => {
       expect([(await run()).result, calls]).toEqual(["timeout", ["review"]]);
     });
 
+    it("has lost after a rate limit in the timer's branch too", async () => {
+      let refusals = 0;
+      const cancel = () =>
+        refusals++ ? "cancelled" : Promise.reject(new RateLimitError({ seconds: 1 }));
+      const { run } = await schedulerOf(async ({ step }) => {
+        const verdict = await limit(
+          step("card", () => setTimeout(120, "paid")),
+          30,
+        );
+        return verdict === "timeout" ? step("cancel", cancel) : verdict;
+      });
+      expect((await run()).result).toBe("cancelled");
+    });
+
     it("wins in the retry of an attempt that the timer has failed", async () => {
       async function handler({ step }: HandlerContext) {
         const verdict = await limit(
@@ -75,6 +89,56 @@ describe.each(EVERY_TRACKING)("%s", (_, schedulerOf) => {
       expect([(await run()).status, calls]).toEqual(["succeeded", ["old", "new"]]);
     },
   );
+});
+
+describe.skipIf(isBun)("after a hundred Jobs whose step was in time, a timer's win", () => {
+  async function callsOf(
+    late: (context: HandlerContext, card: Promise<unknown>) => unknown,
+    fails = false,
+  ) {
+    const calls: string[] = [];
+    async function handler(context: HandlerContext) {
+      const { step, input } = context;
+      const card = step("card", async () => {
+        if (input && calls.push("card") && (await setTimeout(120, fails))) throw new Error("no");
+      });
+      const timer = setTimeout(input ? 30 : 60_000, "timeout", { ref: Boolean(input) });
+      if ((await Promise.race([card, timer])) === "timeout") return late(context, card);
+      return input && calls.push("ship");
+    }
+    const { run } = watched(handler, { defaults: { backoffLimit: 1 } });
+    for (let count = 0; count < 100; count += 1) await run(false);
+    return [(await run(true)).status, ...calls];
+  }
+  const failOnce = ({ attempt }: HandlerContext) =>
+    attempt === 1 && Promise.reject(new Error("down"));
+
+  it("holds although its branch awaits the step first", async () => {
+    const refund = async (context: HandlerContext, card: Promise<unknown>) => {
+      await card;
+      await context.step("refund", () => {});
+      await failOnce(context);
+    };
+    expect(await callsOf(refund)).toEqual(["succeeded", "card"]);
+  });
+
+  it("keeps a step that failed late from running again", async () => {
+    const invoice = async (context: HandlerContext) => {
+      await context.step("invoice", () => {});
+      await failOnce(context);
+    };
+    expect(await callsOf(invoice, true)).toEqual(["succeeded", "card"]);
+  });
+});
+
+it.skipIf(isBun)("a timer's win holds although its branch makes no call", async () => {
+  const { run } = watched(async ({ step, receive }) => {
+    const screen = step("screen", () => setTimeout(60, "clear"));
+    const busy = setTimeout(150);
+    const race = Promise.race([screen, setTimeout(20, "timeout")]);
+    return (await Promise.all([race, busy, receive("go", DAY)]))[0];
+  });
+  expect((await run()).result).toBe("timeout");
 });
 
 it("a step that has beaten a timer wins again after a deploy has removed the step before", async () => {

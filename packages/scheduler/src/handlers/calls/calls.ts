@@ -15,7 +15,7 @@ import { begin } from "./perform.ts";
 import type { Watcher } from "./promise-graph.ts";
 import { receiveCall, receiverOf } from "./receive.ts";
 import { rejectionsOf } from "./rejections.ts";
-import { overtakingOf } from "./replay.ts";
+import { noteTimerWin } from "./replay.ts";
 import { stepCall } from "./steps.ts";
 import { followUnwinding, handled, markHandled } from "./unwinding.ts";
 import { type Allowance, watchWithHooks } from "./with-hooks.ts";
@@ -102,7 +102,7 @@ export function callsOf(given: Omit<CallState, "outcomes" | "loop" | "phase">): 
   };
   const { outcomes, loop } = state;
   const [childCalls, receiver] = [childCallsOf(handle), receiverOf(handle)];
-  watcher.graph.onPlainWin = () => Object.assign(loop, { overtaking: overtakingOf(state) });
+  watcher.graph.onPlainWin = () => noteTimerWin(state);
   let refusals = 0;
   const refuse = (): Promise<never> => {
     markHandled(watcher.graph);

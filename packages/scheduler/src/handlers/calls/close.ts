@@ -4,6 +4,7 @@ import { quote } from "@mesh/input";
 import { PermanentError } from "../../model/errors.ts";
 import { waitAtMost } from "../../runtime/clock.ts";
 import { rateLimitOf } from "../attempt/rate-limit.ts";
+import { warn } from "../attempt/warnings.ts";
 import { isRace, useOf } from "./awaits.ts";
 import type { Unmet } from "./call.ts";
 import { changed, interruptAll, MAX_ABANDONED_MS } from "./call-loop.ts";
@@ -14,7 +15,7 @@ import {
   pendingOf,
   workingOf,
 } from "./call-state.ts";
-import { detourOf } from "./replay.ts";
+import { detourOf, TIMER_WIN } from "./replay.ts";
 
 /** The state of a handler's steps and waits when the handler has ended. */
 export interface CallsEnding {
@@ -34,6 +35,7 @@ export async function close(
   const isStopped = isStopping(state);
   const isDone = (): boolean => !ending && !isSnoozed() && !loop.interrupted;
   const mistake = loop.interrupted ? undefined : detourOf(state);
+  if (!isDone() && !isRefused && !loop.interrupted && !mistake) warnIfStuck(state, ending?.error);
   const untilIdle = (phase: CallState["phase"]): Promise<void> =>
     new Promise((onIdle) => changed(Object.assign(state, { phase, onIdle })));
   const hasWaits = pendingOf(state).some(({ call }) => call.mayWait);
@@ -56,6 +58,8 @@ export async function close(
   const unmet = loop.suspendedFor;
   if (pendingOf(state).some(({ call, condition }) => call.mayWait || condition))
     interruptAll(state);
+  if (loop.overtaking && (unmet || isRefused || isStopped))
+    failures?.addOvertaker({ call: TIMER_WIN, after: loop.lastHanded, overtook: loop.overtaking });
   try {
     if (!lateError && unmet) await failures?.save();
     else if (!isRefused && (isStopped || outcomes.isStopped)) await failures?.save();
@@ -72,6 +76,14 @@ export async function close(
 
 const isWanted = ({ node }: PendingCall): boolean =>
   useOf(node) !== "dropped" && ![...node.users].some(({ into }) => into && isRace(into));
+
+/** Warns of a run that only replayed a handled error, and so ends as every later one will. */
+function warnIfStuck({ handle, outcomes, loop }: CallState, error: unknown): void {
+  const name = outcomes.failures?.keptName(error);
+  if (name === undefined || !loop.isReacting || outcomes.lastOrder > outcomes.storedOrder) return;
+  const what = `the step ${quote(name)} does not run again, because a later step has succeeded`;
+  warn(handle, "failedStepKept", `${what}: to repeat it, throw its error, also as a cause`, name);
+}
 
 function unfinishedError({ call }: PendingCall): Error {
   const when = `${MAX_ABANDONED_MS / 60_000} minutes after the handler had returned`;

@@ -29,7 +29,11 @@ interface Segment extends Round {
   readonly failures: readonly Failure[];
   /** The sequence numbers of earlier failures whose calls run again. */
   readonly forgotten?: readonly number[];
+  /** What has overtaken a call in this round, and has no entry of its own. */
+  readonly overtakers?: readonly Overtaker[];
 }
+
+type Overtaker = Origin & { readonly call: string };
 
 interface Failure {
   readonly stored: string;
@@ -81,7 +85,9 @@ function readFailures(handle: AttemptHandle, journal: Journal) {
       if (stored.delete(order) || !older.includes(segment)) forgotten.add(order);
     }
   }
-  return { count: segments.length, stored: [...stored.values()], forgotten, lastOrder };
+  const current = segments.filter((segment) => isCurrentRound(handle, segment));
+  const overtakers = current.flatMap((segment) => segment.overtakers ?? []);
+  return { overtakers, count: segments.length, stored: [...stored.values()], forgotten, lastOrder };
 }
 
 /** `onCertainFlaw` fails the attempt, when the handler needs what a stored error lacks. */
@@ -92,12 +98,13 @@ export function failuresOf(
 ) {
   const listed = handle.runtime.definitions?.definitionOf(handle.attempt.record.work)?.errors;
   const classes = () => errorClasses({ RateLimitError, RetryAfterError }, listed);
-  const { stored, forgotten, lastOrder, ...segments } = readFailures(handle, journal);
+  const { stored, forgotten, lastOrder, overtakers, ...segments } = readFailures(handle, journal);
   const isHandled = (one: Failure): boolean => journal.isFollowed(orderOf(one), !one.isOuter);
   const saved = stored.flatMap(([one, isEarlier]) => (isEarlier && !isHandled(one) ? [] : one));
   // These are forgotten before any call starts, because its success would count as a later one.
   const toForget = stored.flatMap(([one]) => (saved.includes(one) ? [] : orderOf(one)));
   const unsaved: Failure[] = [];
+  const newOvertakers: Overtaker[] = [];
   const unasked = new Map(saved.map((one) => [`${one.repeat} ${one.stored}`, one]));
   /** The values that this execution's calls have thrown, by sequence number. */
   const thrown = new Map<number, unknown>();
@@ -105,11 +112,12 @@ export function failuresOf(
   let writing: Promise<void> = Promise.resolve();
   let suspect: { readonly order: number; readonly error: Error } | undefined;
 
-  const hasUnsaved = (): boolean => unsaved.length + toForget.length > 0;
+  const hasUnsaved = (): boolean => unsaved.length + toForget.length + newOvertakers.length > 0;
   const save = (): Promise<void> => {
     const next = async (): Promise<void> => {
       if (!hasUnsaved()) return;
-      const value = { ...roundOf(handle), failures: [...unsaved], forgotten: [...toForget] };
+      const lists = { failures: [...unsaved], forgotten: [...toForget] };
+      const value = { ...roundOf(handle), ...lists, overtakers: newOvertakers.splice(0) };
       await journal.save(segmentName("failures", segments.count), JSON.stringify({ value }));
       segments.count += 1;
       saved.push(...unsaved.splice(0, value.failures.length));
@@ -131,8 +139,21 @@ export function failuresOf(
     const encoded = failure.isMissing ? missingError(failure.flaw) : failure.error;
     return decodeError(encoded, classes(), onFlaw);
   };
+  const addOvertaker = (one: Overtaker): void => {
+    const isSame = ({ call, overtook }: Overtaker): boolean =>
+      call === one.call && overtook?.call === one.overtook?.call;
+    if (one.overtook && !overtakers.some(isSame)) newOvertakers.push(one);
+  };
   return {
     lastOrder,
+    addOvertaker,
+    overtakers: overtakers.map((one): StoredCall => ({ ...one, order: Infinity })),
+    /** A step whose stored error was replayed, unless `error` makes a step run again. */
+    keptName(error: unknown): string | undefined {
+      const causes = causesOf(error);
+      if ([...thrown.values()].some((one) => causes.has(one))) return undefined;
+      return saved.find((one) => thrown.has(orderOf(one)))?.name;
+    },
     /** The failed calls that a replay makes again. */
     calls: saved.map((one): StoredCall => {
       const { stored: call, isOuter, origin = { after: orderOf(one) - 1 } } = one;
@@ -175,6 +196,8 @@ export function failuresOf(
       const causes = causesOf(error);
       const isCause = (order: number): boolean =>
         thrown.has(order) && causes.has(thrown.get(order));
+      for (const { stored: call, origin } of isRateLimit ? [...saved, ...unsaved] : [])
+        if (origin) addOvertaker({ ...origin, call });
       unsaved.length = 0;
       const unhandled = isRateLimit ? saved.filter((one) => !isHandled(one)).map(orderOf) : [];
       const handled = [...thrown.keys()].filter((order) => journal.isFollowed(order, true));

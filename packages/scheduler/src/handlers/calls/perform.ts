@@ -33,7 +33,7 @@ import {
   type StoredCall,
 } from "./journal.ts";
 import { newNode, newScope } from "./promise-graph.ts";
-import { detourOf, originOf } from "./replay.ts";
+import { detourOf, isOvertaken, originOf } from "./replay.ts";
 import { followUnwinding, handled, isUnwinding, markHandled, nextTurn } from "./unwinding.ts";
 
 type Settle = readonly [resolve: (value: unknown) => void, reject: (error: unknown) => void];
@@ -188,12 +188,17 @@ async function resultOf(state: CallState, item: PendingCall): Promise<unknown> {
   return ready.run(controlOf(state, item));
 }
 
-/** Whether the step's function has lost a race, or may lose one to an outcome that is stored. */
-const mayBeInLoser = ({ loop, outcomes }: CallState, { node }: PendingCall): boolean =>
-  isInLoser(node) ||
-  (node.owner !== undefined &&
-    loop.lastHanded < outcomes.storedOrder &&
-    racesOf(node.owner, true).length > 0);
+/** Whether the step or its function has lost a race, or may lose one as in an earlier run. */
+function mayBeInLoser(state: CallState, item: PendingCall): boolean {
+  const [{ loop, outcomes }, { node }] = [state, item];
+  return (
+    isInLoser(node) ||
+    (racesOf(node).length > 0 && isOvertaken(state, item) !== false) ||
+    (node.owner !== undefined &&
+      loop.lastHanded < outcomes.storedOrder &&
+      racesOf(node.owner, true).length > 0)
+  );
+}
 
 /** Holds a step, which the loop starts after the stored outcomes, unless it is dropped. */
 const whenAwaited = ({ run }: Ready): Condition => ({
@@ -226,7 +231,7 @@ async function load(state: CallState): Promise<Journal> {
   const { handle, outcomes } = state;
   const journal = await loadJournal(handle);
   const failures = failuresOf(handle, journal, (error) => fail(state, error));
-  for (const one of [...journal.calls, ...failures.calls])
+  for (const one of [...journal.calls, ...failures.calls, ...failures.overtakers])
     if (!one.isNested) outcomes.unmade.add(one);
   const lastOrder = Math.max(journal.lastOrder, failures.lastOrder);
   Object.assign(outcomes, { journal, failures, lastOrder, storedOrder: lastOrder });

@@ -13,10 +13,20 @@ import type { Graph } from "./promise-graph.ts";
 const TIMER = { factor: 1.25, slackMs: 1_000, racedMs: 10_000 };
 
 /** The outcomes that the handler has got, and its newest pending call. */
-export function overtakingOf({ outcomes, loop }: CallState): Origin["overtook"] {
+function overtakingOf({ outcomes, loop }: CallState): Origin["overtook"] {
   const newest = [...outcomes.pending.values()].findLast(({ origin }) => !origin.isNested);
   const ms = Math.ceil(realTimers.now() - loop.startedAt);
   return newest && { call: newest.call.stored, after: loop.lastHanded, ms };
+}
+
+/** Stands for the call that follows a timer's win, until the handler makes one. */
+export const TIMER_WIN = "\ntimer";
+
+export function noteTimerWin(state: CallState): void {
+  const { unmade, indexes } = state.outcomes;
+  state.loop.overtaking = overtakingOf(state);
+  for (const one of unmade)
+    if (one.call === TIMER_WIN && indexes.has(one.overtook?.call ?? "")) unmade.delete(one);
 }
 
 /** Where in the handler's execution a call is made now. */

@@ -313,9 +313,9 @@ function join(member: HookedNode): void {
   const isKnown = into !== undefined && into.scope === member.scope && !into.isSettled;
   Object.assign(member, isKnown ? { kind: "member", into } : { kind: "await" });
   if (isKnown) into.members?.push(member);
-  // Only hooks can stop a function that loses a race, so they stay on for such a handler.
-  const racesFunction = isKnown && isRace(into) && !into.scope?.isStep && isBranch(member);
-  if (racesFunction && pendingCalls(graph).length > 0) graph.allowance.promises = Infinity;
+  // Only hooks see all of a race against a timer or a function, so they stay on for its handler.
+  const isPlainRace = isKnown && isRace(into) && !into.scope?.isStep && !member.call;
+  if (isPlainRace && pendingCalls(graph).length > 0) graph.allowance.promises = Infinity;
 }
 
 /**
