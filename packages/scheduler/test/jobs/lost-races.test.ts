@@ -196,6 +196,22 @@ describe.skipIf(isBun).each(WATCHED_OR_NOT)(
       expect([(await run()).status, calls]).toEqual(["succeeded", ["ship"]]);
     });
 
+    it("creates no children", async () => {
+      const calls: unknown[] = [];
+      const { run } = await schedulerOf(async ({ step, children, receive, input }) => {
+        if (input === "child") return calls.push(input);
+        await receive("start", DAY);
+        const loser = async () => {
+          await step("slow", () => setTimeout(60));
+          await children("parts", [{ work: "a", input: "child" }]);
+        };
+        await Promise.race([loser(), step("quick", () => {})]);
+        await step("next", () => setTimeout(120));
+        return receive("end", DAY);
+      });
+      expect([(await run()).status, calls]).toEqual(["succeeded", []]);
+    });
+
     it("goes on if it is awaited again, as in a pool", async () => {
       const calls: number[] = [];
       const { run } = await schedulerOf(async ({ step }) => {

@@ -17,9 +17,9 @@ export interface Call {
   readonly mayWait: boolean;
   /**
    * Looks the call up in the journal. Returns its stored outcome, the work to run now, or the
-   * condition to wait for.
+   * condition to wait for. With `isHeld`, it has no effect until that condition is checked.
    */
-  open(journal: CallJournal): Promise<Replayed | Ready | Condition>;
+  open(journal: CallJournal, isHeld: boolean): Promise<Replayed | Ready | Condition>;
 }
 
 /** The stored outcome of a call from an earlier execution of the handler. */

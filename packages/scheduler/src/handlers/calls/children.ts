@@ -93,12 +93,12 @@ export function childrenCall(
     key,
     stored,
     mayWait: true,
-    async open(journal) {
+    async open(journal, isHeld) {
       await asPermanent(label, () => check(options, optionsShape, "invalid options"));
       const items = fingerprintsOf(jobs, (work) => definitions?.nameOf(work) ?? work);
       const budget = budgetOf(handle);
       const list = { handle, journal, label, stored, jobs, items, budget };
-      const given = { ...list, trace: telemetry?.trace(), name, onFailure, childCalls };
+      const given = { ...list, trace: telemetry?.trace(), name, onFailure, childCalls, isHeld };
       return open({ ...given, indexes: indexesOf(given) });
     },
   };
@@ -107,6 +107,7 @@ export function childrenCall(
 interface Given extends List {
   readonly journal: CallJournal;
   readonly childCalls: ChildCalls;
+  readonly isHeld: boolean;
   readonly name: string;
   readonly onFailure: "Fail" | "Continue";
 }
@@ -165,7 +166,8 @@ async function conditionOf(
       reason === undefined ? undefined : await retryOf(journal, stored, store.now(), reason);
     if (obstacle === undefined) childCalls.open.add(created().call);
   };
-  await tryPrepare();
+  if (given.isHeld && prepare) obstacle = { until: 0 };
+  else await tryPrepare();
   let isNew = prepare !== undefined;
   let met: Met | undefined;
   return {

@@ -157,11 +157,8 @@ async function resultOf(state: CallState, item: PendingCall): Promise<unknown> {
     const detour = detourOf(state);
     if (detour) throw detour;
   }
-  const found =
-    replayed ??
-    (await call.open(
-      callJournalOf(state.handle, journal, call.stored, item.origin, failures.isFinal),
-    ));
+  const own = callJournalOf(state.handle, journal, call.stored, item.origin, failures.isFinal);
+  const found = replayed ?? (await call.open(own, mayBeInLoser(state, item)));
   if ("read" in found) {
     Object.assign(item, { state: "ending", position: found.position, isReplayed: true });
     outcomes.lastOrder = Math.max(outcomes.lastOrder, Math.ceil(found.position.order));
@@ -188,7 +185,7 @@ async function resultOf(state: CallState, item: PendingCall): Promise<unknown> {
   return ready.run(controlOf(state, item));
 }
 
-/** Whether the step or its function has lost a race, or may lose one as in an earlier run. */
+/** Whether the call or its function has lost a race, or may lose one as in an earlier run. */
 function mayBeInLoser(state: CallState, item: PendingCall): boolean {
   const [{ loop, outcomes }, { node }] = [state, item];
   return (

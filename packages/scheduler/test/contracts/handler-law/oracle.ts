@@ -88,6 +88,8 @@ interface Scope {
   readonly isInLostBranch: () => boolean;
   /** When the function that runs this code has lost a race. It then starts no further call. */
   readonly lostAt?: () => number | undefined;
+  /** Whether the code runs in a function that takes part in a race. */
+  readonly isRaced?: boolean;
   /** Whether the function that made the call has thrown before it awaited that. */
   readonly isLeftBehind?: () => boolean;
 }
@@ -328,6 +330,7 @@ function runCombinator(
       groups: [...scope.groups, group],
       isAbandoned: () => hasLost() || scope.isAbandoned(),
       isInLostBranch: () => (member.kind === "branch" && hasLost()) || scope.isInLostBranch(),
+      isRaced: scope.isRaced === true || (member.kind === "branch" && isRace(group)),
       lostAt: () =>
         scope.lostAt?.() ??
         (member.kind === "branch" && isRace(group) && hasLost() ? group.decidedAt : undefined),
@@ -372,14 +375,13 @@ function runStep(world: World, step: Step, scope: Scope, settle: Settle): void {
   const isOpen = (): boolean => throws === "PermanentError" && scope.isAbandoned();
   const proceed = (): void => {
     const mayBeCut = world.hasThrown ? () => true : scope.isInLostBranch;
-    world.runs.push({
-      label,
-      at: world.now,
-      seen,
-      mayBeCut,
-      isOpen,
-      ...(scope.lostAt && { lostAt: scope.lostAt }),
-    });
+    const at = world.now;
+    // In a replay, a racing function's step starts after the stored outcomes, unless it is dropped.
+    const lostAt = () =>
+      scope.isRaced && scope.groups.some(({ decidedAt }) => decidedAt === at) && scope.isAbandoned()
+        ? at
+        : scope.lostAt?.();
+    world.runs.push({ label, at, seen, mayBeCut, isOpen, lostAt });
     if (throws)
       settle({
         text: `${throws}(${label}, ${label})`,
@@ -421,7 +423,12 @@ function runChildren(world: World, call: Children, scope: Scope, settle: Settle)
     const at = workerAt(world, noteEvent(world, world.now + delay));
     return { label: `${call.name}/${index}${scope.key}`, at, fails, index };
   });
-  for (const { label, at } of jobs) world.runs.push({ label, at, seen: "", mayBeCut: () => true });
+  const createdAt = world.now;
+  for (const { label, at } of jobs) {
+    // A function that loses at the instant of the call may not have created them.
+    const lostAt = (): number | undefined => (scope.lostAt?.() === createdAt ? at : undefined);
+    world.runs.push({ label, at, seen: "", mayBeCut: () => true, lostAt });
+  }
   const failures = jobs.filter(({ fails }) => fails && call.onFailure === "Fail");
   const endsAt =
     failures.length > 0
