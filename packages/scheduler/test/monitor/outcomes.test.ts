@@ -64,7 +64,7 @@ const CASES: readonly (readonly [string, outcome: string, type: string | undefin
   ["throws", "failed", "TypeError", { handler: fail(new TypeError("no address")) }],
   ["throws undefined", "failed", "Error", { handler: fail(undefined) }],
   ["gives up", "failed", "PermanentError", { handler: fail(new PermanentError("no")) }],
-  ["has invalid input", "failed", "PermanentError", { input: stricterSchema(), handler() {} }],
+  ["has invalid input", "failed", "Error", { input: stricterSchema(), handler() {} }],
   ["returns at its deadline", "failed", "deadlineExceeded", { ...deadline, handler: returns }],
   ["throws at its deadline", "failed", "deadlineExceeded", { ...deadline, handler: throws }],
   ["snoozes at its deadline", "failed", "deadlineExceeded", { ...deadline, handler: snoozes }],

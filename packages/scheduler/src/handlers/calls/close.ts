@@ -15,7 +15,7 @@ import {
   pendingOf,
   workingOf,
 } from "./call-state.ts";
-import { detourOf, TIMER_WIN } from "./replay.ts";
+import { detourOf } from "./replay.ts";
 
 /** The state of a handler's steps and waits when the handler has ended. */
 export interface CallsEnding {
@@ -32,7 +32,6 @@ export async function close(
 ): Promise<CallsEnding> {
   const { outcomes, loop } = state;
   const isRefused = rateLimitOf(ending?.error) !== undefined;
-  const isStopped = isStopping(state);
   const isDone = (): boolean => !ending && !isSnoozed() && !loop.interrupted;
   const mistake = loop.interrupted ? undefined : detourOf(state);
   if (!isDone() && !isRefused && !loop.interrupted && !mistake) warnIfStuck(state, ending?.error);
@@ -58,11 +57,9 @@ export async function close(
   const unmet = loop.suspendedFor;
   if (pendingOf(state).some(({ call, condition }) => call.mayWait || condition))
     interruptAll(state);
-  if (loop.overtaking && (unmet || isRefused || isStopped))
-    failures?.addOvertaker({ call: TIMER_WIN, after: loop.lastHanded, overtook: loop.overtaking });
   try {
     if (!lateError && unmet) await failures?.save();
-    else if (!isRefused && (isStopped || outcomes.isStopped)) await failures?.save();
+    else if (!isRefused && isStopping(state)) await failures?.save();
     else if (ending || lateError)
       await failures?.forget(
         lateError ? { errors: [lateError, ...own] } : ending?.error,

@@ -19,12 +19,16 @@ function overtakingOf({ outcomes, loop }: CallState): Origin["overtook"] {
   return newest && { call: newest.call.stored, after: loop.lastHanded, ms };
 }
 
-/** Stands for the call that follows a timer's win, until the handler makes one. */
-export const TIMER_WIN = "\ntimer";
+/** The name under which a timer's win is stored, like a call that has overtaken another. */
+const TIMER_WIN = "\ntimer";
 
 export function noteTimerWin(state: CallState): void {
-  const { unmade, indexes } = state.outcomes;
-  state.loop.overtaking = overtakingOf(state);
+  const { outcomes, loop } = state;
+  const { unmade, indexes } = outcomes;
+  const overtook = overtakingOf(state);
+  loop.overtaking = overtook;
+  if (overtook)
+    outcomes.failures?.addOvertaker({ call: TIMER_WIN, after: overtook.after, overtook });
   for (const one of unmade)
     if (one.call === TIMER_WIN && indexes.has(one.overtook?.call ?? "")) unmade.delete(one);
 }
