@@ -33,28 +33,18 @@ type WithHandle = { readonly [HANDLE]: ContextHandle };
 
 // `signal`, `idempotencyKey` and `isLastAttempt` are expensive, so they are computed only if read.
 // They are own properties, to survive `{ ...context }`, and all contexts share these getters.
-const SIGNAL: PropertyDescriptor = {
+const getterOf = (read: (handle: ContextHandle) => unknown): PropertyDescriptor => ({
   enumerable: true,
   configurable: true,
-  get(this: WithHandle): AbortSignal {
-    return this[HANDLE].signal();
+  get(this: WithHandle): unknown {
+    return read(this[HANDLE]);
   },
-};
-const IDEMPOTENCY_KEY: PropertyDescriptor = {
-  enumerable: true,
-  configurable: true,
-  get(this: WithHandle): string {
-    return idempotencyKeyOf(this[HANDLE].attempt.record);
-  },
-};
-const IS_LAST_ATTEMPT: PropertyDescriptor = {
-  enumerable: true,
-  configurable: true,
-  get(this: WithHandle): boolean {
-    const { attempt, runtime } = this[HANDLE];
-    return isLastAttempt(readJob(attempt.record), runtime.store.now());
-  },
-};
+});
+const SIGNAL = /* @__PURE__ */ getterOf((handle) => handle.signal());
+const IDEMPOTENCY_KEY = /* @__PURE__ */ getterOf(({ attempt }) => idempotencyKeyOf(attempt.record));
+const IS_LAST_ATTEMPT = /* @__PURE__ */ getterOf(({ attempt, runtime }) =>
+  isLastAttempt(readJob(attempt.record), runtime.store.now()),
+);
 
 type Functions = Pick<
   HandlerContext,
@@ -68,7 +58,7 @@ type Functions = Pick<
 
 function functionsOf(handle: ContextHandle): Functions {
   const tools = (): Tools => {
-    handle.tools ??= toolsOf(handle, attemptNumber(handle.attempt.record));
+    handle.tools ??= toolsOf(handle);
     return handle.tools;
   };
   return {
@@ -184,8 +174,8 @@ const snoozeShape = /* @__PURE__ */ mapOf(
   { reason: /* @__PURE__ */ nameUpTo(200) },
 );
 
-function toolsOf(handle: ContextHandle, attemptNumber: number): Tools {
-  const reporter = reporterOf(handle, attemptNumber);
+function toolsOf(handle: ContextHandle): Tools {
+  const reporter = reporterOf(handle, attemptNumber(handle.attempt.record));
   let snoozeUntil: Instant | undefined;
   /** Set if `snooze` read a stale store clock. It computes the due time again after a refresh. */
   let repeatSnooze: (() => void) | undefined;

@@ -63,8 +63,7 @@ export function definitionsOf(
   middleware: readonly Middleware[] = [],
   queues: QueueLimits = {},
 ): Definitions {
-  const { now } = store;
-  const { flow } = store;
+  const { now, flow } = store;
   let own = ownOf({ ...work }, queues);
   const handlers = new Map<string, Handler>();
   const compose = (added: WorkByName): void => {

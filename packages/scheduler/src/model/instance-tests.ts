@@ -1,6 +1,7 @@
 // The copy of an error whose class is unknown must not silently fail an `instanceof` that the
 // original passed. Only the tested class takes part in that operator, and every subclass of `Error`
-// inherits from `Error`, so that is where the test can be seen. Its result never changes.
+// inherits from `Error`, so that is where the test can be seen. The test has its usual result,
+// unless the copy's listener throws.
 
 export type ErrorClass = abstract new (...values: never[]) => unknown;
 

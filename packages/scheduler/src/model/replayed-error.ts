@@ -5,9 +5,7 @@ import { JobSpecError } from "@mesh/jobs";
 import { isPrivateField, OMITTED, withoutCredentials } from "./credentials.ts";
 import { ChildFailedError, PermanentError, StoreError } from "./errors.ts";
 import { type ErrorClass, onInstanceTest } from "./instance-tests.ts";
-import { headlineOf } from "./thrown.ts";
-
-export type { ErrorClass };
+import { fieldOf, headlineOf } from "./thrown.ts";
 
 /** JSON. An array is a value with its type; a field is its key, value and enumerability. */
 export type Encoded =
@@ -53,7 +51,7 @@ const BUILT_IN: readonly ErrorClass[] = [
   TypeError,
   URIError,
 ];
-/** By the names that are stored, because a minifier changes those of the classes. */
+/** Mesh's classes by their stored names, because a minifier changes those of the classes. */
 const OWN = { ChildFailedError, JobSpecError, PermanentError, StoreError };
 
 /** The classes that can be replayed, by their stored names. */
@@ -70,7 +68,7 @@ export function errorClasses(
   ]);
 }
 
-/** What a handler has asked of a stored error, and the copy may lack. */
+/** Something that a handler has asked of a stored error, and that the copy may lack. */
 export interface Flaw {
   /** What is missing, and the fix. It continues "the step failed in an earlier run, and". */
   readonly text: string;
@@ -78,7 +76,7 @@ export interface Flaw {
   readonly isCertain?: boolean;
 }
 
-/** A copy without credentials. That of a huge or unreadable error is its text. Never throws. */
+/** A copy without credentials, or only the message of a huge or unreadable error. Never throws. */
 export function copyError(thrown: unknown, classes: ErrorClasses): Encoded {
   try {
     const copy = encodeError(thrown, classes);
@@ -314,14 +312,6 @@ function fieldsOf(value: object, className: string, getters: readonly string[] =
     const isEnumerable = Object.getOwnPropertyDescriptor(value, key)?.enumerable === true;
     return [[typeof key === "string" ? key : ([stored] as const), field, isEnumerable] as const];
   });
-}
-
-function fieldOf(value: object, key: string | symbol): unknown {
-  try {
-    return Reflect.get(value, key);
-  } catch {
-    return undefined;
-  }
 }
 
 /** The errors of Node.js have hidden subclasses, whose `constructor` is the built-in one. */

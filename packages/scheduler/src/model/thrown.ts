@@ -25,8 +25,9 @@ export function causesOf(error: unknown): ReadonlySet<unknown> {
   return found;
 }
 
-/** A getter can make up causes without end. */
+/** Bounds the search, because a getter can return a new cause each time. */
 const MAX_CAUSES = 10_000;
+
 function ownStatusOf(holder: unknown): number | undefined {
   const status = fieldOf(holder, "status") ?? fieldOf(holder, "statusCode");
   return typeof status === "number" ? status : undefined;
@@ -196,8 +197,8 @@ function safely<T>(read: () => T): T | undefined {
 
 const isObject = (value: unknown): value is object => Object(value) === value;
 const isArray = (value: unknown): boolean => safely(() => Array.isArray(value)) ?? false;
-export const fieldOf = (value: unknown, key: string): unknown =>
-  safely(() => (value as Record<string, unknown> | undefined)?.[key]);
+export const fieldOf = (value: unknown, key: PropertyKey): unknown =>
+  safely(() => (value as Record<PropertyKey, unknown> | undefined)?.[key]);
 const keysOf = (value: unknown): readonly string[] =>
   safely(() => (isObject(value) ? Object.keys(value) : [])) ?? [];
 

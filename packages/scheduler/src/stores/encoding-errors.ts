@@ -27,6 +27,13 @@ export const unstorableArgument = (cause: unknown): Error =>
 export const unstorableOutcome = (subject: string, cause: unknown): PermanentError =>
   new PermanentError(describe(subject, cause));
 
+/** A `catch` callback that rethrows its error, and an encoding error as an `unstorableOutcome`. */
+export const rethrowUnstorable =
+  (subject: string) =>
+  (error: unknown): never => {
+    throw isEncodingError(error) ? unstorableOutcome(subject, error) : error;
+  };
+
 /** Writes each character beyond ASCII as a `\u` escape, which does not change a JSON value. */
 export const escapeNonAscii = (text: string): string =>
   text.replaceAll(

@@ -6,7 +6,7 @@ import { readJob } from "../../model/job-state.ts";
 import type { JobRecord, JobWrite } from "../../model/records.ts";
 import { advanceJob, withResult } from "../../model/writes.ts";
 import type { Runtime } from "../../runtime/context.ts";
-import { isEncodingError, unstorableOutcome } from "../../stores/encoding-errors.ts";
+import { rethrowUnstorable } from "../../stores/encoding-errors.ts";
 import { anyValue, check } from "../../validation/input.ts";
 
 /** A running attempt, as steps, progress, logs and `complete` need it to write to its Job. */
@@ -15,8 +15,7 @@ export interface AttemptHandle {
   /** The worker's attempt. The worker replaces `record` when the Job changes. */
   readonly attempt: { readonly record: JobRecord };
   readonly signal: () => AbortSignal;
-  /** Absent for an attempt that no worker runs. */
-  readonly drain?: {
+  readonly drain: {
     /** Whether the worker is stopping, and lets its running attempts end. */
     hasBegun(): boolean;
     /** Aborts the attempt as a stop does, so that another worker continues the Job. */
@@ -28,7 +27,7 @@ export interface AttemptHandle {
   endAsSnoozed?: () => void;
   /** Set once this execution of the handler has stored the outcome of a step or a wait. */
   hasProgressed?: boolean;
-  /** Set once the attempt has ended. */
+  /** Undefined until the attempt has ended. */
   hasSucceeded?: boolean;
 }
 
@@ -86,9 +85,7 @@ export async function completeWithin(
   );
   const { store, retention } = runtime;
   const result = options.result === undefined ? undefined : encode(options.result);
-  const refuse = (error: unknown): never => {
-    throw isEncodingError(error) ? unstorableOutcome("the result", error) : error;
-  };
+  const refuse = rethrowUnstorable("the result");
   const complete = async (transaction: unknown): Promise<JobWrite> => {
     if (store.clock.isStale()) await store.clock.refresh(transaction);
     const state = readJob(record);

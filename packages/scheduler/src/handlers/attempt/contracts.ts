@@ -10,7 +10,7 @@ import { encodeOutcome, errorOf, MAX_RESULT_BYTES } from "../../model/values.ts"
 import { messageSchemaOf, parseValue } from "../../validation/schema.ts";
 import { type AttemptHandle, fatal, SNOOZE } from "./attempt.ts";
 
-const definitionOf = ({ runtime, attempt }: AttemptHandle): WorkDefinition | undefined =>
+export const definitionOf = ({ runtime, attempt }: AttemptHandle): WorkDefinition | undefined =>
   runtime.definitions?.definitionOf(attempt.record.work);
 
 const invalid = (message: string): Error => typeError("invalidArgument", message);

@@ -11,12 +11,12 @@ const reported = /* @__PURE__ */ new WeakMap<object, Set<string>>();
 
 /**
  * Warns of a mistake in a handler. It is written to the Job's log, and emitted as an event only
- * once per handler, `code` and `subject`.
+ * once per handler and `code`.
  */
-export function warn(handle: AttemptHandle, code: string, text: string, subject = ""): void {
+export function warn(handle: AttemptHandle, code: string, text: string): void {
   const { emit, store } = handle.runtime;
   const { record } = handle.attempt;
-  const key = JSON.stringify([record.work, code, subject]);
+  const key = JSON.stringify([record.work, code]);
   handle.tools?.logOnce(`warning: ${text}`);
   const known = reported.get(emit) ?? new Set();
   if (known.has(key)) return;

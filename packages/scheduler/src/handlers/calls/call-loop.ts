@@ -15,8 +15,7 @@ import { type Condition, DROPPED, type Met, type Unmet } from "./call.ts";
 import { type CallState, type Loop, type PendingCall, pendingOf, workingOf } from "./call-state.ts";
 import { isCurrentRound, type Journal, type Position } from "./journal.ts";
 import type { Node } from "./promise-graph.ts";
-import { isOvertaken } from "./replay.ts";
-import { hasLostRace } from "./stored-races.ts";
+import { hasLostRace, isOvertaken } from "./replay.ts";
 import { afterMicrotasks, MAX_UNWINDING_MS, markHandled, nextTurn } from "./unwinding.ts";
 
 /**
@@ -97,7 +96,7 @@ async function advance(state: CallState): Promise<boolean> {
     if (found instanceof Error) fail(state, found);
     return found === false;
   };
-  // New outcomes can pass one that is overtaken, since the awaited call may follow from them.
+  // A new outcome may pass one that is held back, because it may lead to the overtaking call.
   const next = ending.find((item, i) => (i === 0 || !item.isReplayed) && isFree(item));
   if (next?.handOver && !isEarly(state, next)) handOver(state, next);
   if (ending.length > 0) return next === undefined || next.handOver !== undefined;

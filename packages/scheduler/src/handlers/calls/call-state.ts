@@ -13,8 +13,9 @@ export interface PendingCall {
   readonly call: Call;
   readonly node: Node;
   readonly origin: Origin;
-  /** The number of earlier calls in this execution, and the real time at which it was made. */
+  /** The number of earlier calls in this execution. */
   readonly index: number;
+  /** The real time at which the call was made. */
   readonly madeAt: number;
   /** `opening` while the journal is read, and `ending` once the outcome is certain. */
   state: "opening" | "waiting" | "running" | "ending";
@@ -103,7 +104,7 @@ export interface Loop {
   wake?: () => void;
 }
 
-/** The state of all calls in one execution of a handler. `calls.ts` owns the mutable fields. */
+/** The state of all calls in one execution of a handler. `close.ts` owns the mutable fields. */
 export interface CallState {
   readonly handle: AttemptHandle;
   /** Whether the attempt has called `complete`. */

@@ -62,8 +62,8 @@ function hasWaited(record: JobRecord): boolean {
 
 export interface Calls extends Pick<HandlerContext, "step" | "children" | "receive"> {
   /**
-   * Whether the handler is suspended for a wait. Every further call then throws the snooze error,
-   * so that a `catch` block around the wait cannot run a step.
+   * Whether a wait or a `fatal` error has interrupted the handler. Every further call then throws,
+   * so that a `catch` block cannot run a step.
    */
   isSuspended(): boolean;
   /**
@@ -74,8 +74,8 @@ export interface Calls extends Pick<HandlerContext, "step" | "children" | "recei
   /** Whether the handler is suspended, or a step has returned a snooze. */
   hasSnoozed(): boolean;
   /**
-   * Called when the handler has ended. Runs the waits that it left pending, unless it failed, and
-   * stores the caught errors that a replay needs.
+   * Called when the handler has ended. Runs the waits that it left pending, unless it failed, waits
+   * for its running steps, and stores the caught errors that a replay needs.
    */
   close(
     failure: { readonly error?: unknown } | undefined,
@@ -119,7 +119,7 @@ export function callsOf(given: Omit<CallState, "outcomes" | "loop" | "phase">): 
       return begin(state, create()) as Promise<never>;
     } catch (error) {
       if (state.phase === "closing" && state.hasReturned) {
-        // The loser of a race ignores this error. From any other function it fails the attempt.
+        // A race that has settled ignores its loser's error. Any other unhandled one fails the Job.
         outcomes.rejections.add(error);
         return Promise.reject(error);
       }

@@ -15,13 +15,14 @@ import {
 import { storedName } from "../../model/stored-names.ts";
 import { causesOf } from "../../model/thrown.ts";
 import { type AttemptHandle, fatal } from "../attempt/attempt.ts";
+import { definitionOf } from "../attempt/contracts.ts";
 import { RateLimitError } from "../attempt/rate-limit.ts";
 import { RetryAfterError } from "../attempt/retry-after.ts";
 import type { Call, Replayed } from "./call.ts";
 import type { Journal, Origin, Position, Round, StoredCall } from "./journal.ts";
 import { isCurrentRound, roundOf } from "./journal.ts";
 
-/** The most failures that a Job stores, since a handler can repeat a failed step forever. */
+/** The most failures that a Job stores, because a handler can repeat a failed step forever. */
 const MAX_FAILURES = 1_000;
 
 /** One journal entry, with the failures that were new when it was written. */
@@ -96,12 +97,13 @@ export function failuresOf(
   journal: Journal,
   onCertainFlaw: (error: Error) => void,
 ) {
-  const listed = handle.runtime.definitions?.definitionOf(handle.attempt.record.work)?.errors;
+  const listed = definitionOf(handle)?.errors;
   const classes = () => errorClasses({ RateLimitError, RetryAfterError }, listed);
   const { stored, forgotten, lastOrder, overtakers, ...segments } = readFailures(handle, journal);
   const isHandled = (one: Failure): boolean => journal.isFollowed(orderOf(one), !one.isOuter);
   const saved = stored.flatMap(([one, isEarlier]) => (isEarlier && !isHandled(one) ? [] : one));
-  // These are forgotten before any call starts, because its success would count as a later one.
+  // The failures whose calls run again. They are forgotten before any call starts, because that
+  // call's success would make them look handled.
   const toForget = stored.flatMap(([one]) => (saved.includes(one) ? [] : orderOf(one)));
   const unsaved: Failure[] = [];
   const newOvertakers: Overtaker[] = [];
@@ -172,7 +174,7 @@ export function failuresOf(
       unasked.delete(`${repeat} ${name}`);
       return { position: failure.position, read: () => Promise.reject(restore(failure)) };
     },
-    /** Notes an error that the handler gets. With `origin`, it is a new failure of that call. */
+    /** Records an error that a call throws. With `origin`, it is a new failure, to be stored. */
     add({ stored: call, name }: Call, position: Position, error: unknown, origin?: Origin): void {
       thrown.set(position.order, error);
       if (origin === undefined) return;
@@ -189,8 +191,8 @@ export function failuresOf(
       throw fatal(new PermanentError(`${limit}: repeat the work inside one step, or use retries`));
     },
     /**
-     * Applies the rule to a handler that has thrown `error`. A rate limit ends no round, so then
-     * the failures without a later success are forgotten here too.
+     * Forgets the failures that caused the handler's `error`, so that their calls run again. A rate
+     * limit does not end the round, so it also forgets the failures without a later success.
      */
     forget(error: unknown, isRateLimit: boolean): Promise<void> {
       const causes = causesOf(error);

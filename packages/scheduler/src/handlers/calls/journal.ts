@@ -11,7 +11,7 @@ import { isActive } from "../../model/phase.ts";
 import type { JobRecord } from "../../model/records.ts";
 import { storedName } from "../../model/stored-names.ts";
 import type { Outcome } from "../../model/values.ts";
-import { isEncodingError, unstorableOutcome } from "../../stores/encoding-errors.ts";
+import { rethrowUnstorable } from "../../stores/encoding-errors.ts";
 import type { JobDataEntry } from "../../stores/job-data.ts";
 import { type AttemptHandle, fatal, leaseLost } from "../attempt/attempt.ts";
 import { duringOutage } from "../attempt/outage.ts";
@@ -262,11 +262,7 @@ export async function saveEntry(
   const { store } = handle.runtime;
   const entry = { at: store.now(), ...given };
   let { record } = handle.attempt;
-  const refuse = (error: unknown): never => {
-    throw isEncodingError(error)
-      ? unstorableOutcome("a step's name, result or error", error)
-      : error;
-  };
+  const refuse = rethrowUnstorable("a step's name, result or error");
   while (!(await duringOutage(handle, () => write(record, entry)).catch(refuse))) {
     const [stored] = await duringOutage(handle, () => store.loadJobs([record]));
     const isOwn =

@@ -40,10 +40,9 @@ type Settle = readonly [resolve: (value: unknown) => void, reject: (error: unkno
 
 /** Starts a call, and returns the promise that the handler awaits. */
 export function begin(state: CallState, call: Call): Promise<unknown> {
-  const { outcomes } = state;
+  const { outcomes, watcher } = state;
   const { pending, made } = outcomes;
   const step = `the step ${quote(call.stored)}`;
-  const { watcher } = state;
   const steps = pendingOf(state, "running").flatMap(({ scope }) => scope ?? []);
   const isNested = watcher.currentScope()?.isStep ?? (steps.length > 0 && isInStep());
   // A step that succeeded now would count as the handling of every error before it.
@@ -148,7 +147,7 @@ async function resultOf(state: CallState, item: PendingCall): Promise<unknown> {
   if (call.kind === "children" && !journal.get(call.stored)) outcomes.signal ??= watchAbort(state);
   const failures = outcomes.failures as Failures;
   const replayed = failures.replay(call);
-  // A call that failed can be stored again, with a later outcome.
+  // A call that was repeated after a failure has several stored outcomes: match only this one.
   const isMade = ({ call: name, order }: StoredCall): boolean =>
     name === call.stored && (!replayed || [replayed.position.order, Infinity].includes(order));
   for (const one of [...outcomes.unmade].filter(isMade)) outcomes.unmade.delete(one);
@@ -173,7 +172,7 @@ async function resultOf(state: CallState, item: PendingCall): Promise<unknown> {
   if (mustHandOver(state, item))
     return (await untilMet(state, item, handOverOf(state))).run(controlOf(state, item));
   outcomes.signal.throwIfAborted();
-  // A delayed step can act on all that has happened before its start.
+  // A step counts as following every outcome that the handler got before the step started.
   if (call.kind === "step") Object.assign(item.origin, { after: state.loop.lastHanded });
   if (item.state === "opening") item.state = "running";
   changed(state);
@@ -197,15 +196,18 @@ function mayBeInLoser(state: CallState, item: PendingCall): boolean {
   );
 }
 
-/** Holds a step, which the loop starts after the stored outcomes, unless it is dropped. */
+/** Makes a step wait until the stored outcomes are replayed. A dropped step never starts. */
 const whenAwaited = ({ run }: Ready): Condition => ({
   since: 0,
   check: async ({ now }) => ({ at: now, rank: RANK.first, run }),
 });
 
-/** A handler without a finished step goes on, because a hand-over would repeat all its work. */
+/**
+ * Whether to leave this step to another worker, because this one drains. A handler without a
+ * finished step continues here, because the other worker would repeat all its work.
+ */
 const mustHandOver = ({ handle, loop, phase }: CallState, item: PendingCall): boolean =>
-  handle.drain?.hasBegun() === true &&
+  handle.drain.hasBegun() &&
   loop.last !== undefined &&
   item.call.kind === "step" &&
   !item.origin.isNested &&
@@ -219,7 +221,7 @@ const mustHandOver = ({ handle, loop, phase }: CallState, item: PendingCall): bo
 const handOverOf = (state: CallState): Condition => ({
   since: 0,
   async check({ now }) {
-    if (workingOf(state).length === 0) state.handle.drain?.interrupt();
+    if (workingOf(state).length === 0) state.handle.drain.interrupt();
     return { until: now };
   },
 });

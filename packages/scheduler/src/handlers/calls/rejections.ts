@@ -1,5 +1,5 @@
-// Finds the errors of calls that no code of the handler has handled. Only the runtime knows that of
-// an async function that nothing awaits, so this listens for its `unhandledRejection`.
+// Finds the errors of calls that the handler has not handled. For an async function that nothing
+// awaits, only the runtime knows this, so this file listens for `unhandledRejection`.
 
 import { realTimers } from "../../model/real-timers.ts";
 import { causesOf } from "../../model/thrown.ts";
@@ -7,13 +7,13 @@ import type { Node } from "./promise-graph.ts";
 import { MAX_UNWINDING_MS, nextTurn } from "./unwinding.ts";
 
 export interface Rejections {
-  /** Notes an error that the handler gets, from the call with this promise. */
+  /** Records an error that a call throws to the handler. `node` is the call's promise. */
   add(error: unknown, node?: Node): void;
   /** Stops listening, and returns the errors that nothing has handled. */
   close(): Promise<readonly unknown[]>;
 }
 
-/** For each execution that has got errors: those, and the unhandled promises that have one. */
+/** Maps the call errors of each execution to the unhandled rejections that they have caused. */
 const executions = /* @__PURE__ */ new Map<Map<unknown, Node | undefined>, Map<object, unknown>>();
 
 export function rejectionsOf(): Rejections {
@@ -30,7 +30,7 @@ export function rejectionsOf(): Rejections {
       errors.set(error, node);
       executions.set(errors, unhandled);
       listen();
-      // A handler that hangs is never closed.
+      // Stop listening after a while, because `close` is never called for a handler that hangs.
       realTimers.clearTimeout(timer);
       timer = realTimers.setTimeout(() => unhandled.size > 0 || leave(), MAX_UNWINDING_MS).unref();
     },
@@ -56,7 +56,7 @@ function onUnhandled(reason: unknown, promise: object): void {
   const own = [...executions].filter(([errors]) => causes.some((cause) => errors.has(cause)));
   for (const [, unhandled] of own) unhandled.set(promise, reason);
   if (own.length > 0 || process.listenerCount("unhandledRejection") > 1) return;
-  // Any other rejection gets the treatment that it would have got without this listener.
+  // Repeat an unrelated rejection without this listener, so that the runtime's default applies.
   process.off("unhandledRejection", onUnhandled);
   void Promise.reject(reason);
   realTimers.setImmediate(listen);

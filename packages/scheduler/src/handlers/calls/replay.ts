@@ -4,15 +4,17 @@
 import { quote } from "@mesh/input";
 import { PermanentError } from "../../model/errors.ts";
 import { realTimers } from "../../model/real-timers.ts";
-import { plainAwaitsIn } from "./awaits.ts";
+import { storedName } from "../../model/stored-names.ts";
+import { callsIn, plainAwaitsIn } from "./awaits.ts";
+import type { Call } from "./call.ts";
 import type { CallState, PendingCall } from "./call-state.ts";
-import type { Origin, StoredCall } from "./journal.ts";
-import type { Graph } from "./promise-graph.ts";
+import type { Journal, Origin, StoredCall } from "./journal.ts";
+import type { Graph, Node } from "./promise-graph.ts";
 
-/** How much longer than in the earlier execution a timer may take. */
+/** How long a replay waits for a timer: `factor` times as long as at first, plus a margin. */
 const TIMER = { factor: 1.25, slackMs: 1_000, racedMs: 10_000 };
 
-/** The outcomes that the handler has got, and its newest pending call. */
+/** The `overtook` of a call that is made now. Undefined if no call outside a step is pending. */
 function overtakingOf({ outcomes, loop }: CallState): Origin["overtook"] {
   const newest = [...outcomes.pending.values()].findLast(({ origin }) => !origin.isNested);
   const ms = Math.ceil(realTimers.now() - loop.startedAt);
@@ -43,9 +45,10 @@ export function originOf(state: CallState, isNested: boolean): Origin {
 }
 
 /**
- * Whether a call must not end yet, because a timer or another promise outside any step led the
- * handler to a call before it did. In a replay the outcome comes at once, and would beat the timer.
- * A call that does not come in time was removed by a deploy, unless its timer is still running.
+ * Whether to hold back the outcome of `item`, because a timer or another promise outside any step
+ * once led the handler to another call first. A replayed outcome is immediate, and would beat that
+ * timer. If the other call is not made in time, it counts as removed by a deploy, unless a raced
+ * timer is still pending: then the result is the error that fails the Job.
  */
 export function isOvertaken(state: CallState, item: PendingCall): boolean | Error {
   const { outcomes, loop, watcher } = state;
@@ -76,11 +79,23 @@ function raceError({ call }: PendingCall): Error {
 
 /**
  * The error for a handler that has left its stored path after it asked a stored error for something
- * that the copy may lack. Without that, another path is the work of a deploy.
+ * that the copy may lack. Without that, another path is attributed to a deploy.
  */
 export function detourOf({ outcomes, loop }: CallState): Error | undefined {
   const suspect = outcomes.failures?.suspect();
   const isSkipped = ({ after }: StoredCall): boolean =>
     after >= (suspect?.order ?? Infinity) && after <= loop.lastHanded;
   return suspect && [...outcomes.unmade].some(isSkipped) ? suspect.error : undefined;
+}
+
+/**
+ * Whether a stored entry names another call as the winner of the race. A journal of the format
+ * c91b7496 has such an entry for each `Promise.race` of waits, instead of the order of outcomes.
+ */
+export function hasLostRace(journal: Journal, race: Node, call: Call): boolean {
+  const waits = race.kind === "race" ? callsIn(race).filter((one) => one.kind !== "step") : [];
+  if (waits.length < 2 || !waits.includes(call)) return false;
+  const name = storedName("race", ...waits.map(({ name, key = "" }) => `${name}\n${key}`));
+  const index = waits.indexOf(call);
+  return (journal.get(name)?.value ?? index) !== index;
 }

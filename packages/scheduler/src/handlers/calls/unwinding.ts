@@ -75,12 +75,11 @@ export function followUnwinding(): void {
 function collect(): void {
   if (older) return;
   older = [];
-  const end = (): void => {
+  afterMicrotasks(() => {
     for (const promise of older ?? []) void handled(promise);
     older = undefined;
     if (followed.size === 0) stop();
-  };
-  afterMicrotasks(end);
+  });
 }
 
 export function afterMicrotasks(run: () => void): void {
