@@ -36,4 +36,5 @@ export {
   lateSuccess,
   placeInQueue,
 } from "./queries/lost-attempts.ts";
+export { budgetOf, isCurrentRound, type Round, roundOf } from "./queries/rounds.ts";
 export { decideStart } from "./queries/start.ts";

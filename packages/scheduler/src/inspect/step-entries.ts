@@ -1,11 +1,10 @@
-// Steps, calls of `children` and `receive`, and their bookkeeping are all stored as entries of the
-// kind `step`. Only their names tell them apart.
+// Reads a Job's calls and waits from its journal, whose format is in `model/journal-entries.ts`.
 
 import type { JobWaitFor } from "@mesh/jobs";
 import type { WaitRow } from "@mesh/views";
-import { BOOKKEEPING } from "../handlers/calls/calls.ts";
 import { groupBy } from "../model/collections.ts";
 import { isCredential } from "../model/credentials.ts";
+import { BOOKKEEPING, type Created } from "../model/journal-entries.ts";
 import { dueAtOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import { LABEL_LENGTH, labelOf } from "../model/stored-names.ts";
@@ -100,7 +99,7 @@ export function waitRowsOf(
 const iso = (at: number): string => new Date(at).toISOString();
 
 function childrenRows({ label, at, result }: StoredCall, { waits }: Suspension): WaitRow[] {
-  const { call, count } = result as { readonly call: string; readonly count: number };
+  const { call, count } = result as Created;
   if (count === 0) return [];
   const isCurrent = waits.some((wait) => wait.kind === "children" && wait.call === call);
   return [{ kind: "children", label, count, since: iso(at), isCurrent }];

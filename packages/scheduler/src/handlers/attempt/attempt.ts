@@ -2,7 +2,7 @@ import { mapOf } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
 import { isCallError, PermanentError } from "../../model/errors.ts";
 import type { CompleteOptions } from "../../model/handler.ts";
-import { readJob } from "../../model/job-state.ts";
+import { readJob, type WorkState } from "../../model/job-state.ts";
 import type { JobRecord, JobWrite } from "../../model/records.ts";
 import { advanceJob, withResult } from "../../model/writes.ts";
 import type { Runtime } from "../../runtime/context.ts";
@@ -30,6 +30,8 @@ export interface AttemptHandle {
   /** Undefined until the attempt has ended. */
   hasSucceeded?: boolean;
 }
+
+export const stateOf = ({ attempt }: AttemptHandle): WorkState => readJob(attempt.record);
 
 /**
  * The sentinel that `snooze` returns. A step whose function returns it stores no result, and throws

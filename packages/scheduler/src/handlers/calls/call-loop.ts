@@ -3,17 +3,18 @@
 // are left, it suspends the handler. See docs/internals/waits.md.
 
 import type { Instant } from "@mesh/input";
-import { readJob } from "../../model/job-state.ts";
+import { isCurrentRound } from "@mesh/jobs/internal";
+import type { Position } from "../../model/journal-entries.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import { NO_TIMEOUT } from "../../model/waits.ts";
-import { SNOOZE } from "../attempt/attempt.ts";
+import { SNOOZE, stateOf } from "../attempt/attempt.ts";
 import { currentTime } from "../attempt/outage.ts";
 import { warn } from "../attempt/warnings.ts";
 import { awaitsCall, callsIn, hasLostBranch, plainAwaitsIn, racesOf, useOf } from "./awaits.ts";
 import { type Condition, DROPPED, type Met, type Unmet } from "./call.ts";
 import { type CallState, type Loop, type PendingCall, pendingOf, workingOf } from "./call-state.ts";
-import { isCurrentRound, type Journal, type Position } from "./journal.ts";
+import type { Journal } from "./journal.ts";
 import type { Node } from "./promise-graph.ts";
 import { hasLostRace, isOvertaken } from "./replay.ts";
 import { afterMicrotasks, MAX_UNWINDING_MS, markHandled, nextTurn } from "./unwinding.ts";
@@ -169,7 +170,7 @@ function isEarly(state: CallState, { isReplayed, position }: PendingCall): boole
     (one) => one.order < order && one.order > loop.lastHanded,
   );
   // A retry may take another path, and must be able to beat a timer that failed the attempt.
-  const isCurrent = isCurrentRound(state.handle, timing);
+  const isCurrent = isCurrentRound(stateOf(state.handle), timing);
   if (isCurrent && lacksEarlier && mayLackBranch(state)) {
     loop.hasWaitedInFull = quietMs(state) >= PLAIN_MS.awaited;
     return true;
@@ -293,7 +294,7 @@ async function persistWaits(state: CallState): Promise<void> {
   };
   // An earlier execution without promise tracking may have missed a race and stored a wrong end
   // time, so its stored times are not trusted.
-  const wasWatched = readJob(state.handle.attempt.record).job.snooze?.reason !== NOT_WATCHED;
+  const wasWatched = stateOf(state.handle).job.snooze?.reason !== NOT_WATCHED;
   const isKnown = wasWatched && (loop.last === undefined || loop.last.isReplayed === true);
   for (const item of pendingOf(state, "waiting")) {
     const { persist, until = NO_TIMEOUT } = item.condition as Condition;

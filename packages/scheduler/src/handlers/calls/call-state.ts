@@ -1,10 +1,11 @@
 // The state of the calls in one execution of a handler. Each part names the file that owns it.
 
+import type { Origin, Position, StoredCall } from "../../model/journal-entries.ts";
 import type { AttemptHandle } from "../attempt/attempt.ts";
 import { awaitsCall } from "./awaits.ts";
 import type { Call, Condition, Ready, Unmet } from "./call.ts";
 import type { Failures } from "./failures.ts";
-import type { Journal, Origin, Position, StoredCall } from "./journal.ts";
+import type { Journal } from "./journal.ts";
 import type { Node, Scope, Watcher } from "./promise-graph.ts";
 import type { Rejections } from "./rejections.ts";
 

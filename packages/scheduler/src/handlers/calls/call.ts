@@ -4,8 +4,9 @@
 import { type Diagnostic, describeProblems, type Instant, mapOf } from "@mesh/input";
 import type { JobWaitFor } from "@mesh/jobs";
 import { PermanentError } from "../../model/errors.ts";
+import type { Position } from "../../model/journal-entries.ts";
 import { keyName, satisfying } from "../../validation/input.ts";
-import type { CallJournal, Position } from "./journal.ts";
+import type { CallJournal } from "./journal.ts";
 
 export interface Call {
   readonly kind: "step" | "children" | "message";

@@ -21,7 +21,6 @@ import { followUnwinding, handled, markHandled } from "./unwinding.ts";
 import { type Allowance, watchWithHooks } from "./with-hooks.ts";
 import { watchWithoutHooks } from "./without-hooks.ts";
 
-export { BOOKKEEPING } from "./journal.ts";
 export { nextTurn } from "./unwinding.ts";
 export { NOT_WATCHED, type Unmet, type Watcher };
 

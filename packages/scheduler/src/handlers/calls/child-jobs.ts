@@ -11,6 +11,7 @@ import { checkNoCycle } from "../../jobs/ordered-children.ts";
 import type { EnqueuedJob } from "../../model/enqueued-job.ts";
 import { reopenedEvent } from "../../model/events.ts";
 import { requestedDeadlineOf } from "../../model/job-state.ts";
+import type { Created } from "../../model/journal-entries.ts";
 import { type JobRecord, keyText } from "../../model/records.ts";
 import { callPrefixOf } from "../../model/waits.ts";
 import { retryWrite } from "../../model/writes.ts";
@@ -20,16 +21,6 @@ import { type AttemptHandle, asPermanent } from "../attempt/attempt.ts";
 import { duringOutage } from "../attempt/outage.ts";
 import { warn } from "../attempt/warnings.ts";
 import { type Journal, saveEntry, type WriteEntry } from "./journal.ts";
-
-/** What the step of a `children` call stores about the children that it has created. */
-export interface Created {
-  readonly call: string;
-  readonly count: number;
-  /**
-   * The number of attempts before the parent's last manual `retry`, which identifies that retry.
-   */
-  readonly budget: number;
-}
 
 /** A call of `children`, with its list of Jobs, in one execution of the handler. */
 export interface List {

@@ -2,7 +2,7 @@
 // have ended, and then stores their outcomes in a second entry.
 
 import { type Instant, mapOf, oneOf, quote } from "@mesh/input";
-import { type ChildrenFacts, decideChildren } from "@mesh/jobs/internal";
+import { budgetOf, type ChildrenFacts, decideChildren } from "@mesh/jobs/internal";
 import { summarizeError } from "@mesh/views";
 import { fingerprintsOf, firstIndexesOf } from "../../jobs/child-lists.ts";
 import { childIdOf } from "../../jobs/child-records.ts";
@@ -10,25 +10,18 @@ import { decodeValue, type TypeMarks } from "../../model/encoder.ts";
 import type { EnqueuedJob } from "../../model/enqueued-job.ts";
 import { ChildFailedError, PermanentError } from "../../model/errors.ts";
 import type { ChildOutcome, ChildrenOptions } from "../../model/handler-context.ts";
+import { type Created, callName, type Position } from "../../model/journal-entries.ts";
 import { errorFrom } from "../../model/stored-error.ts";
 import { decodeOutcome } from "../../model/values.ts";
 import { NO_TIMEOUT } from "../../model/waits.ts";
 import { type ChildSummary, hasFailed } from "../../stores/child-summaries.ts";
 import { anyValue, check } from "../../validation/input.ts";
-import { type AttemptHandle, asPermanent, fatal } from "../attempt/attempt.ts";
+import { type AttemptHandle, asPermanent, fatal, stateOf } from "../attempt/attempt.ts";
 import { duringOutage } from "../attempt/outage.ts";
 import type { Call, Condition, Met, Poll, Replayed, Unmet } from "./call.ts";
 import { checkCallName, perPoll, RANK } from "./call.ts";
-import { type Created, create, type List, loadChildren, runAgain } from "./child-jobs.ts";
-import {
-  budgetOf,
-  type CallJournal,
-  dueTime,
-  type Journal,
-  keyedName,
-  type Position,
-  saveEntry,
-} from "./journal.ts";
+import { create, type List, loadChildren, runAgain } from "./child-jobs.ts";
+import { type CallJournal, dueTime, type Journal, saveEntry } from "./journal.ts";
 
 const MAX_RESULT_BYTES = 16 * 2 ** 20;
 const TOO_LARGE = "the results have more than 16 MiB in all: store them elsewhere and return keys";
@@ -85,7 +78,7 @@ export function childrenCall(
   const { handle } = childCalls;
   const { definitions, telemetry } = handle.runtime;
   const { key, onFailure = "Fail" } = options;
-  const stored = `${keyedName(name, key)} (children)`;
+  const stored = callName("children", name, key);
   const label = `children ${quote(name)}`;
   return {
     kind: "children",
@@ -96,7 +89,7 @@ export function childrenCall(
     async open(journal, isHeld) {
       await asPermanent(label, () => check(options, optionsShape, "invalid options"));
       const items = fingerprintsOf(jobs, (work) => definitions?.nameOf(work) ?? work);
-      const budget = budgetOf(handle);
+      const budget = budgetOf(stateOf(handle));
       const list = { handle, journal, label, stored, jobs, items, budget };
       const given = { ...list, trace: telemetry?.trace(), name, onFailure, childCalls, isHeld };
       return open({ ...given, indexes: indexesOf(given) });

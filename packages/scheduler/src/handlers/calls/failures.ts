@@ -3,93 +3,35 @@
 // rate limit, unless a later call has succeeded and the handler's error was not caused by it.
 
 import { quote } from "@mesh/input";
+import { roundOf } from "@mesh/jobs/internal";
 import { PermanentError } from "../../model/errors.ts";
+import type { Origin, Position, StoredCall } from "../../model/journal-entries.ts";
 import {
   copyError,
   decodeError,
-  type Encoded,
   errorClasses,
   type Flaw,
   missingError,
 } from "../../model/replayed-error.ts";
-import { storedName } from "../../model/stored-names.ts";
+import {
+  type Failure,
+  type Overtaker,
+  orderOf,
+  readFailures,
+  segmentName,
+} from "../../model/stored-failures.ts";
 import { causesOf } from "../../model/thrown.ts";
-import { type AttemptHandle, fatal } from "../attempt/attempt.ts";
+import { type AttemptHandle, fatal, stateOf } from "../attempt/attempt.ts";
 import { definitionOf } from "../attempt/contracts.ts";
 import { RateLimitError } from "../attempt/rate-limit.ts";
 import { RetryAfterError } from "../attempt/retry-after.ts";
 import type { Call, Replayed } from "./call.ts";
-import type { Journal, Origin, Position, Round, StoredCall } from "./journal.ts";
-import { isCurrentRound, roundOf } from "./journal.ts";
+import type { Journal } from "./journal.ts";
 
 /** The most failures that a Job stores, because a handler can repeat a failed step forever. */
 const MAX_FAILURES = 1_000;
 
-/** One journal entry, with the failures that were new when it was written. */
-interface Segment extends Round {
-  readonly failures: readonly Failure[];
-  /** The sequence numbers of earlier failures whose calls run again. */
-  readonly forgotten?: readonly number[];
-  /** What has overtaken a call in this round, and has no entry of its own. */
-  readonly overtakers?: readonly Overtaker[];
-}
-
-type Overtaker = Origin & { readonly call: string };
-
-interface Failure {
-  readonly stored: string;
-  readonly name?: string;
-  /** Which call with this name failed, from 0. A handler may repeat a failed call. */
-  readonly repeat: number;
-  readonly position: Position;
-  readonly origin?: Origin;
-  /** False for a call from inside a step's function, which a replay may never make again. */
-  readonly isOuter?: boolean;
-  readonly error: Encoded;
-  /** In format 8, for an error that was not copied: `flaw` names its class. */
-  readonly isMissing?: true;
-  readonly flaw?: string;
-}
-
 export type Failures = ReturnType<typeof failuresOf>;
-
-const orderOf = ({ position }: Failure): number => position.order;
-/** Format 8 wrote the series `errors`, and began it anew in each round. */
-const segmentName = (series: "errors" | "failures", index: number): string =>
-  storedName("error", series, `${index}`);
-
-/** The stored failures that no segment has forgotten, each with whether its round has ended. */
-function readFailures(handle: AttemptHandle, journal: Journal) {
-  const read = (series: "errors" | "failures"): Segment[] => {
-    const found: Segment[] = [];
-    for (let last: Segment | undefined; ; last = found.at(-1)) {
-      const next = journal.get(segmentName(series, found.length))?.value as Segment | undefined;
-      if (!next || (last && next.restartCount + next.snoozes < last.restartCount + last.snoozes))
-        return found;
-      found.push(next);
-    }
-  };
-  const [older, segments] = [read("errors"), read("failures")];
-  const stored = new Map<number, readonly [Failure, isEarlier: boolean]>();
-  const forgotten = new Set<number>();
-  let lastOrder = 0;
-  for (const segment of [...older, ...segments]) {
-    const isEarlier = !isCurrentRound(handle, segment);
-    for (const failure of segment.failures) {
-      lastOrder = Math.max(lastOrder, orderOf(failure));
-      // Format 8 repeated every failed step after a round, without a record of that.
-      const entry = older.includes(segment) ? journal.get(failure.stored) : undefined;
-      const wasRepeated = entry && !entry.origin && (isEarlier || failure.isMissing);
-      if (!wasRepeated) stored.set(orderOf(failure), [failure, isEarlier]);
-    }
-    for (const order of segment.forgotten ?? []) {
-      if (stored.delete(order) || !older.includes(segment)) forgotten.add(order);
-    }
-  }
-  const current = segments.filter((segment) => isCurrentRound(handle, segment));
-  const overtakers = current.flatMap((segment) => segment.overtakers ?? []);
-  return { overtakers, count: segments.length, stored: [...stored.values()], forgotten, lastOrder };
-}
 
 /** `onCertainFlaw` fails the attempt, when the handler needs what a stored error lacks. */
 export function failuresOf(
@@ -99,7 +41,8 @@ export function failuresOf(
 ) {
   const listed = definitionOf(handle)?.errors;
   const classes = () => errorClasses({ RateLimitError, RetryAfterError }, listed);
-  const { stored, forgotten, lastOrder, overtakers, ...segments } = readFailures(handle, journal);
+  const read = readFailures(stateOf(handle), journal.get);
+  const { stored, forgotten, lastOrder, overtakers, ...segments } = read;
   const isHandled = (one: Failure): boolean => journal.isFollowed(orderOf(one), !one.isOuter);
   const saved = stored.flatMap(([one, isEarlier]) => (isEarlier && !isHandled(one) ? [] : one));
   // The failures whose calls run again. They are forgotten before any call starts, because that
@@ -119,7 +62,7 @@ export function failuresOf(
     const next = async (): Promise<void> => {
       if (!hasUnsaved()) return;
       const lists = { failures: [...unsaved], forgotten: [...toForget] };
-      const value = { ...roundOf(handle), ...lists, overtakers: newOvertakers.splice(0) };
+      const value = { ...roundOf(stateOf(handle)), ...lists, overtakers: newOvertakers.splice(0) };
       await journal.save(segmentName("failures", segments.count), JSON.stringify({ value }));
       segments.count += 1;
       saved.push(...unsaved.splice(0, value.failures.length));

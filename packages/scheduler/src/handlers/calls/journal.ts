@@ -3,17 +3,23 @@
 
 import { type Instant, quote } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
+import { roundOf } from "@mesh/jobs/internal";
 import { isSameJob, isStartedAnew } from "../../jobs/transitions.ts";
 import { PermanentError } from "../../model/errors.ts";
-import { readJob, taskAt } from "../../model/job-state.ts";
-import type { Loss } from "../../model/lost-values.ts";
+import { readJob } from "../../model/job-state.ts";
+import {
+  BOOKKEEPING,
+  type Entry,
+  isTimeout,
+  type Origin,
+  type StoredCall,
+} from "../../model/journal-entries.ts";
 import { isActive } from "../../model/phase.ts";
 import type { JobRecord } from "../../model/records.ts";
 import { storedName } from "../../model/stored-names.ts";
-import type { Outcome } from "../../model/values.ts";
 import { rethrowUnstorable } from "../../stores/encoding-errors.ts";
 import type { JobDataEntry } from "../../stores/job-data.ts";
-import { type AttemptHandle, fatal, leaseLost } from "../attempt/attempt.ts";
+import { type AttemptHandle, fatal, leaseLost, stateOf } from "../attempt/attempt.ts";
 import { duringOutage } from "../attempt/outage.ts";
 
 const MAX_CALLS = 1_000;
@@ -21,92 +27,6 @@ const MAX_CALLS = 1_000;
 const MAX_TOTAL_BYTES = 64 * 2 ** 20;
 const TOO_LARGE =
   "the steps of a Job can return 64 MiB in all: store large results elsewhere and return keys";
-/**
- * Matches the names of internal journal entries (due times, race winners, errors), which are not
- * steps.
- */
-export const BOOKKEEPING = / \((due|race|error) [\w-]{16}\)$/;
-
-/**
- * Where the outcome of a call stands among the handler's other outcomes, so a replay keeps the
- * order.
- */
-export interface Position {
-  /** The sequence number of the outcome within its Job. */
-  readonly order: number;
-  /** Absent in some entries of earlier releases. */
-  readonly timing?: Timing | undefined;
-}
-
-/**
- * Identifies the span between two failures or snoozes of a handler. Within one round, every replay
- * takes the same path.
- */
-export interface Round {
-  readonly restartCount: number;
-  readonly snoozes: number;
-}
-
-export interface Timing extends Round {
-  /**
-   * Whether the handler was awaiting no promise outside its calls, such as a timer, at that moment.
-   */
-  readonly isIdle: boolean;
-}
-
-/** Where in an execution the handler made a call. */
-export interface Origin {
-  /** The highest sequence number among the outcomes received by then, or by a step's start. */
-  readonly after: number;
-  /** Set for a call from inside a step's function. */
-  readonly isNested?: true;
-  /**
-   * Set if a promise outside any step, such as a timer, led to the call while others were pending:
-   * the newest of those, `after` at that moment, and the time since the execution began.
-   */
-  readonly overtook?: { readonly call: string; readonly after: number; readonly ms: number };
-}
-
-/** A call of an earlier execution, by its stored name. `order` is infinite if it has not ended. */
-export type StoredCall = Origin & { readonly call: string; readonly order: number };
-
-export function roundOf({ attempt }: AttemptHandle): Round {
-  const state = readJob(attempt.record);
-  return { restartCount: currentTask(state).restartCount, snoozes: state.job.snooze?.count ?? 0 };
-}
-
-/** The number of attempts before the Job's last manual retry, which identifies that retry. */
-export const budgetOf = ({ attempt }: AttemptHandle): number =>
-  readJob(attempt.record).job.budget?.earlierTasks ?? 0;
-
-/**
- * Whether the handler has not failed, snoozed or been retried manually since `round`. An attempt
- * that was lost with its worker does not count, because the handler did not ask for another try.
- */
-export function isCurrentRound(handle: AttemptHandle, round: Round): boolean {
-  const state = readJob(handle.attempt.record);
-  if (budgetOf(handle) > round.restartCount) return false;
-  for (let count = round.restartCount; count < currentTask(state).restartCount; count += 1) {
-    if (taskAt(state, count)?.failureReason !== "nodeLost") return false;
-  }
-  return (state.job.snooze?.count ?? 0) === round.snoozes;
-}
-
-/**
- * A journal entry. An entry from an earlier release gets its position from the order of the writes.
- */
-export interface Entry extends Outcome {
-  readonly at: Instant;
-  readonly position: Position;
-  /** Absent up to format 8. That of a due time also names its call. */
-  readonly origin?: Origin & { readonly call?: string };
-  /** For a due time: that of the attempt that stored it. */
-  readonly restartCount?: number;
-  /** For a call of `children`: the fingerprints of its Jobs. */
-  readonly items?: string;
-  /** In format 8, the parts of a step's result that JSON could not store. */
-  readonly losses?: readonly (Loss & { readonly isUsable?: true })[];
-}
 
 /**
  * Stores a journal entry, with anything that must be atomic with it. False if the Job has changed.
@@ -151,7 +71,7 @@ export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
   const earlier: StoredCall[] = [];
   const followed = { outer: 0, nested: 0 };
   const noteSuccess = (name: string, entry: Partial<Entry>, { after, isNested }: Origin): void => {
-    if (BOOKKEEPING.test(name) || (name.endsWith(" (message)") && !("value" in entry))) return;
+    if (BOOKKEEPING.test(name) || isTimeout(name, entry)) return;
     followed.nested = Math.max(followed.nested, after);
     if (!isNested) followed.outer = Math.max(followed.outer, after);
   };
@@ -209,15 +129,11 @@ export function callJournalOf(
   isFinal: CallJournal["isFinal"],
 ): CallJournal {
   const save: Journal["save"] = (name, json, fields, write) => {
-    const ofDue = name !== call && { ...roundOf(handle), origin: { ...origin, call } };
+    const ofDue = name !== call && { ...roundOf(stateOf(handle)), origin: { ...origin, call } };
     return journal.save(name, json, { ...fields, origin, ...ofDue }, write);
   };
   return { ...journal, save, isFinal };
 }
-
-/** The stored name of a call, without the suffix of its kind. */
-export const keyedName = (name: string, key: string | undefined): string =>
-  key === undefined ? name : storedName("key", name, key);
 
 /** The time that a call waits for. Once stored, it holds even if a replay computes another time. */
 export interface DueTime {

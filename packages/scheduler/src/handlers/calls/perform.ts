@@ -1,11 +1,13 @@
 // Runs one call (a step, `children` or `receive`) until its outcome is ready for the handler.
 
 import { quote } from "@mesh/input";
+import { roundOf } from "@mesh/jobs/internal";
 import { isPermanentError, PermanentError } from "../../model/errors.ts";
 import { asMeshStep, isInHandler, isInStep } from "../../model/handler-frame.ts";
+import type { Position, StoredCall } from "../../model/journal-entries.ts";
 import { inScope, unseen } from "../../model/neutral-context.ts";
 import { realTimers } from "../../model/real-timers.ts";
-import { isFatal, SNOOZE } from "../attempt/attempt.ts";
+import { isFatal, SNOOZE, stateOf } from "../attempt/attempt.ts";
 import { callsIn, isInLoser, isRace, plainAwaitsIn, racesOf, useOf } from "./awaits.ts";
 import { type Call, type CallControl, type Condition, RANK, type Ready } from "./call.ts";
 import {
@@ -24,14 +26,7 @@ import {
   workingOf,
 } from "./call-state.ts";
 import { type Failures, failuresOf } from "./failures.ts";
-import {
-  callJournalOf,
-  type Journal,
-  loadJournal,
-  type Position,
-  roundOf,
-  type StoredCall,
-} from "./journal.ts";
+import { callJournalOf, type Journal, loadJournal } from "./journal.ts";
 import { newNode, newScope } from "./promise-graph.ts";
 import { detourOf, isOvertaken, originOf } from "./replay.ts";
 import { followUnwinding, handled, isUnwinding, markHandled, nextTurn } from "./unwinding.ts";
@@ -307,7 +302,7 @@ function end({ handle, outcomes, watcher: { graph } }: CallState, item: PendingC
   if (item.position !== undefined) return item.position;
   // An incomplete graph may miss a promise that the handler awaits.
   const isIdle = graph.isComplete && plainAwaitsIn(graph).length === 0;
-  const timing = { ...roundOf(handle), isIdle };
+  const timing = { ...roundOf(stateOf(handle)), isIdle };
   item.position = { order: ++outcomes.lastOrder, timing };
   return item.position;
 }

@@ -1,13 +1,15 @@
 import { type Instant, mapOf, quote } from "@mesh/input";
+import { budgetOf } from "@mesh/jobs/internal";
 import { decodeValue } from "../../model/encoder.ts";
 import type { ReceiveOptions } from "../../model/handler-context.ts";
+import { callName, isTimeout } from "../../model/journal-entries.ts";
 import { storedName } from "../../model/stored-names.ts";
 import { decodeOutcome } from "../../model/values.ts";
 import { NO_TIMEOUT } from "../../model/waits.ts";
 import { deadlineNameOf, type Message } from "../../stores/waits.ts";
 import { duration, durationMs } from "../../validation/durations.ts";
 import { anyValue, check } from "../../validation/input.ts";
-import { type AttemptHandle, asPermanent } from "../attempt/attempt.ts";
+import { type AttemptHandle, asPermanent, stateOf } from "../attempt/attempt.ts";
 import { messageParser, type ParseMessage } from "../attempt/contracts.ts";
 import { currentTime, duringOutage } from "../attempt/outage.ts";
 import {
@@ -20,7 +22,7 @@ import {
   perPoll,
   RANK,
 } from "./call.ts";
-import { budgetOf, dueTime, type Journal, keyedName, saveEntry } from "./journal.ts";
+import { dueTime, type Journal, saveEntry } from "./journal.ts";
 
 const optionsShape = /* @__PURE__ */ mapOf({ timeoutSeconds: duration }, { key: anyValue });
 
@@ -66,7 +68,7 @@ export function receiveCall(
 ): Call {
   checkCallName("call of receive", name, options);
   const { key } = options;
-  const stored = `${keyedName(name, key)} (message)`;
+  const stored = callName("message", name, key);
   const parse = messageParser(receiver.handle, name);
   return {
     kind: "message",
@@ -76,13 +78,12 @@ export function receiveCall(
     mayWait: true,
     async open(journal) {
       const entry = journal.get(stored);
-      // An entry without `value` records a timeout, which is not validated.
-      const isTimeout = entry !== undefined && !("value" in entry);
+      const hasTimedOut = entry !== undefined && isTimeout(stored, entry);
       const restartCount = entry?.position.timing?.restartCount ?? 0;
-      const wasRetried = isTimeout && restartCount < budgetOf(receiver.handle);
-      if (entry && !(wasRetried && !journal.isFinal(entry.position.order))) {
+      const wasRetried = hasTimedOut && restartCount < budgetOf(stateOf(receiver.handle));
+      if (entry && (!wasRetried || journal.isFinal(entry.position.order))) {
         const value = decodeValue(entry);
-        const read = () => (parse && !isTimeout ? parse(value) : value);
+        const read = () => (parse && !hasTimedOut ? parse(value) : value);
         return { position: entry.position, read };
       }
       if (!journal.get(storedName("due", stored))) {

@@ -3,12 +3,13 @@
 
 import { quote } from "@mesh/input";
 import { PermanentError } from "../../model/errors.ts";
+import type { Origin, StoredCall } from "../../model/journal-entries.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import { storedName } from "../../model/stored-names.ts";
 import { callsIn, plainAwaitsIn } from "./awaits.ts";
 import type { Call } from "./call.ts";
 import type { CallState, PendingCall } from "./call-state.ts";
-import type { Journal, Origin, StoredCall } from "./journal.ts";
+import type { Journal } from "./journal.ts";
 import type { Graph, Node } from "./promise-graph.ts";
 
 /** How long a replay waits for a timer: `factor` times as long as at first, plus a margin. */

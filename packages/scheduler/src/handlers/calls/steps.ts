@@ -2,14 +2,15 @@ import { type Instant, mapOf, quote } from "@mesh/input";
 import { decodeValue } from "../../model/encoder.ts";
 import { PermanentError } from "../../model/errors.ts";
 import type { StepOptions } from "../../model/handler.ts";
-import { decodeOutcome, encodeOutcome, type Outcome } from "../../model/values.ts";
+import { callName, type Entry, withLosses } from "../../model/journal-entries.ts";
+import { decodeOutcome, encodeOutcome } from "../../model/values.ts";
 import { duration, oneStart, startAtOf } from "../../validation/durations.ts";
 import { anyValue, check } from "../../validation/input.ts";
 import { fatal, SNOOZE } from "../attempt/attempt.ts";
 import { currentTime } from "../attempt/outage.ts";
 import { type Call, checkCallName, RANK, type Ready } from "./call.ts";
 import type { CallState } from "./call-state.ts";
-import { dueTime, type Entry, keyedName } from "./journal.ts";
+import { dueTime } from "./journal.ts";
 
 const MAX_STEP_BYTES = 8 * 2 ** 20;
 
@@ -25,7 +26,7 @@ export function stepCall(
     throw new PermanentError(`the step ${quote(name)} needs a function, found ${quote(body)}`);
   }
   const { key, delaySeconds, startAt } = options;
-  const stored = keyedName(name, key);
+  const stored = callName("step", name, key);
   const mayWait = (delaySeconds ?? startAt) !== undefined;
   const subject = `the result of the step ${quote(name)}`;
   const resultOf = ({ error, losses, origin, ...encoded }: Partial<Entry>): unknown => {
@@ -69,18 +70,6 @@ export function stepCall(
       };
     },
   };
-}
-
-/** Marks what an entry of format 8 lists as lost. Its typed array is an object of numbers. */
-function withLosses(encoded: Outcome, losses: Entry["losses"]): Outcome {
-  if (losses === undefined) return encoded;
-  const types = losses.flatMap(({ path, type, isUsable }) => {
-    if (!type.endsWith("Array")) return isUsable ? [] : [[path, type] as const];
-    const items = path.reduce((outer, key) => Reflect.get(outer, key), encoded.value as object);
-    Object.defineProperty(items, "length", { value: Object.keys(items).length, writable: true });
-    return [];
-  });
-  return { ...encoded, types };
 }
 
 const optionsShape = /* @__PURE__ */ mapOf(

@@ -1,0 +1,101 @@
+// The stored format of a Job's journal. Steps, calls of `children` and `receive`, and their
+// bookkeeping are all entries of the kind `step`, and only their names tell them apart.
+
+import type { Instant } from "@mesh/input";
+import type { Round } from "@mesh/jobs/internal";
+import type { Loss } from "./lost-values.ts";
+import { storedName } from "./stored-names.ts";
+import type { Outcome } from "./values.ts";
+
+/**
+ * Matches the names of internal journal entries (due times, race winners, errors), which are not
+ * steps.
+ */
+export const BOOKKEEPING = / \((due|race|error) [\w-]{16}\)$/;
+
+/**
+ * Where the outcome of a call stands among the handler's other outcomes, so a replay keeps the
+ * order.
+ */
+export interface Position {
+  /** The sequence number of the outcome within its Job. */
+  readonly order: number;
+  /** Absent in some entries of earlier releases. */
+  readonly timing?: Timing | undefined;
+}
+
+export interface Timing extends Round {
+  /**
+   * Whether the handler was awaiting no promise outside its calls, such as a timer, at that moment.
+   */
+  readonly isIdle: boolean;
+}
+
+/** Where in an execution the handler made a call. */
+export interface Origin {
+  /** The highest sequence number among the outcomes received by then, or by a step's start. */
+  readonly after: number;
+  /** Set for a call from inside a step's function. */
+  readonly isNested?: true;
+  /**
+   * Set if a promise outside any step, such as a timer, led to the call while others were pending:
+   * the newest pending call, `after` at that moment, and the time since the execution began.
+   */
+  readonly overtook?: { readonly call: string; readonly after: number; readonly ms: number };
+}
+
+/** A call of an earlier execution, by its stored name. `order` is infinite if it has not ended. */
+export type StoredCall = Origin & { readonly call: string; readonly order: number };
+
+/**
+ * A journal entry. An entry from an earlier release gets its position from the order of the writes.
+ */
+export interface Entry extends Outcome {
+  readonly at: Instant;
+  readonly position: Position;
+  /** Absent up to format 8. The origin of a due time also names its call. */
+  readonly origin?: Origin & { readonly call?: string };
+  /** For a due time: the `restartCount` of the attempt that stored it. */
+  readonly restartCount?: number;
+  /** For a call of `children`: the fingerprints of its Jobs. */
+  readonly items?: string;
+  /** In format 8, the parts of a step's result that JSON could not store. */
+  readonly losses?: readonly (Loss & { readonly isUsable?: true })[];
+}
+
+/** What the step of a `children` call stores about the children that it has created. */
+export interface Created {
+  readonly call: string;
+  readonly count: number;
+  /** The parent's `budgetOf`, which identifies its last manual retry. */
+  readonly budget: number;
+}
+
+/** The name under which a call's outcome is stored. */
+export function callName(
+  kind: "step" | "children" | "message",
+  name: string,
+  key: string | undefined,
+): string {
+  const keyed = key === undefined ? name : storedName("key", name, key);
+  return kind === "step" ? keyed : `${keyed} (${kind})`;
+}
+
+/** Whether the entry records that a `receive` has timed out. A message is never undefined. */
+export const isTimeout = (name: string, entry: Partial<Entry>): boolean =>
+  name.endsWith(" (message)") && !("value" in entry);
+
+/**
+ * Marks the parts of a result that an entry of format 8 lists as lost.
+ * That format stored a typed array as an object.
+ */
+export function withLosses(encoded: Outcome, losses: Entry["losses"]): Outcome {
+  if (losses === undefined) return encoded;
+  const types = losses.flatMap(({ path, type, isUsable }) => {
+    if (!type.endsWith("Array")) return isUsable ? [] : [[path, type] as const];
+    const items = path.reduce((outer, key) => Reflect.get(outer, key), encoded.value as object);
+    Object.defineProperty(items, "length", { value: Object.keys(items).length, writable: true });
+    return [];
+  });
+  return { ...encoded, types };
+}

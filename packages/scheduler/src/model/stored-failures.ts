@@ -1,0 +1,73 @@
+// The stored format of the errors that a handler's calls have thrown: a numbered series of journal
+// entries, each of which adds failures and forgets earlier ones.
+
+import { isCurrentRound, type Round } from "@mesh/jobs/internal";
+import type { WorkState } from "./job-state.ts";
+import type { Entry, Origin, Position } from "./journal-entries.ts";
+import type { Encoded } from "./replayed-error.ts";
+import { storedName } from "./stored-names.ts";
+
+/** One journal entry, with the failures that were new when it was written. */
+interface Segment extends Round {
+  readonly failures: readonly Failure[];
+  /** The sequence numbers of earlier failures whose calls run again. */
+  readonly forgotten?: readonly number[];
+  /** What has overtaken a call in this round, and has no entry of its own. */
+  readonly overtakers?: readonly Overtaker[];
+}
+
+export type Overtaker = Origin & { readonly call: string };
+
+export interface Failure {
+  readonly stored: string;
+  readonly name?: string;
+  /** Which call with this name failed, from 0. A handler may repeat a failed call. */
+  readonly repeat: number;
+  readonly position: Position;
+  readonly origin?: Origin;
+  /** False for a call from inside a step's function, which a replay may never make again. */
+  readonly isOuter?: boolean;
+  readonly error: Encoded;
+  /** In format 8, for an error that was not copied: `flaw` names its class. */
+  readonly isMissing?: true;
+  readonly flaw?: string;
+}
+
+export const orderOf = ({ position }: Failure): number => position.order;
+
+/** Format 8 wrote the series `errors`, and began it anew in each round. */
+export const segmentName = (series: "errors" | "failures", index: number): string =>
+  storedName("error", series, `${index}`);
+
+/** The stored failures that no segment has forgotten, each with whether its round has ended. */
+export function readFailures(state: WorkState, entryOf: (name: string) => Entry | undefined) {
+  const read = (series: "errors" | "failures"): Segment[] => {
+    const found: Segment[] = [];
+    for (let last: Segment | undefined; ; last = found.at(-1)) {
+      const next = entryOf(segmentName(series, found.length))?.value as Segment | undefined;
+      if (!next || (last && next.restartCount + next.snoozes < last.restartCount + last.snoozes))
+        return found;
+      found.push(next);
+    }
+  };
+  const [older, segments] = [read("errors"), read("failures")];
+  const stored = new Map<number, readonly [Failure, isEarlier: boolean]>();
+  const forgotten = new Set<number>();
+  let lastOrder = 0;
+  for (const segment of [...older, ...segments]) {
+    const isEarlier = !isCurrentRound(state, segment);
+    for (const failure of segment.failures) {
+      lastOrder = Math.max(lastOrder, orderOf(failure));
+      // Format 8 repeated every failed step after a round, without a record of that.
+      const entry = older.includes(segment) ? entryOf(failure.stored) : undefined;
+      const wasRepeated = entry && !entry.origin && (isEarlier || failure.isMissing);
+      if (!wasRepeated) stored.set(orderOf(failure), [failure, isEarlier]);
+    }
+    for (const order of segment.forgotten ?? []) {
+      if (stored.delete(order) || !older.includes(segment)) forgotten.add(order);
+    }
+  }
+  const current = segments.filter((segment) => isCurrentRound(state, segment));
+  const overtakers = current.flatMap((segment) => segment.overtakers ?? []);
+  return { overtakers, count: segments.length, stored: [...stored.values()], forgotten, lastOrder };
+}
