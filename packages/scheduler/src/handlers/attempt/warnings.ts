@@ -11,12 +11,12 @@ const reported = /* @__PURE__ */ new WeakMap<object, Set<string>>();
 
 /**
  * Warns of a mistake in a handler. It is written to the Job's log, and emitted as an event only
- * once per handler and `code`.
+ * once per handler, `code` and `subject`.
  */
-export function warn(handle: AttemptHandle, code: string, text: string): void {
+export function warn(handle: AttemptHandle, code: string, text: string, subject = ""): void {
   const { emit, store } = handle.runtime;
   const { record } = handle.attempt;
-  const key = JSON.stringify([record.work, code]);
+  const key = JSON.stringify([record.work, code, subject]);
   handle.tools?.logOnce(`warning: ${text}`);
   const known = reported.get(emit) ?? new Set();
   if (known.has(key)) return;
