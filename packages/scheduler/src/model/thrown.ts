@@ -13,7 +13,7 @@ export function exitCodeOf(error: unknown, fallback = 1): number {
   }
 }
 
-/** A thrown value with its `cause` and `errors`, at any depth. Never throws. */
+/** A thrown value with its `cause` and `errors`, at any depth. */
 export function causesOf(error: unknown): ReadonlySet<unknown> {
   const found = new Set([error]);
   for (const one of found) {

@@ -34,6 +34,7 @@ describe.each(EVERY_TRACKING)("%s", (tracking, schedulerOf) => {
 
   it.each<[string, string, Body]>([
     ["fails after the handler has returned", DOWN, (step) => step("a", () => slow().then(fail))],
+    ["throws no error", "threw 0", (step) => step("a", () => Promise.reject(0))],
     ["fails before", DOWN, (step) => step("a", fail)],
     ["is invalid", "needs a function", (step) => step("a", undefined as never)],
     ["returns what cannot be stored", "was not stored", (step) => step("a", () => new Map())],

@@ -265,7 +265,9 @@ async function startEarliest(state: CallState): Promise<void> {
     .filter(({ item, at }) => started.length === 0 || !hasRival(item, at))
     .sort((a, b) => a.at - b.at || a.rank - b.rank);
   loop.lastPoll = { changes, count: waiting.length, at: realTimers.now() };
-  if (first) startMet(state, first.item, first, poll.now);
+  // A replay that is not watched cannot tell whose function has lost, so it is suspended first.
+  const mayBeLoser = mayLackBranch(state) && state.outcomes.storedOrder > 0;
+  if (first && !mayBeLoser) startMet(state, first.item, first, poll.now);
 }
 
 function startMet(state: CallState, item: PendingCall, met: Met, now: Instant): void {

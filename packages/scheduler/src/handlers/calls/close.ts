@@ -53,7 +53,10 @@ export async function close(
   // the handler runs again, so ignore that error if the handler may catch it then.
   const { failures, late } = outcomes;
   const uncaught = isRefused && late?.mayBeCaught ? undefined : late?.error;
-  const lateError = mistake ?? uncaught ?? (own.length > 0 ? (own[0] ?? new Error()) : undefined);
+  const lateError =
+    mistake ??
+    uncaught ??
+    (own.length > 0 ? own[0] || new Error(`a step threw ${quote(own[0])}`) : undefined);
   const unmet = loop.suspendedFor;
   if (pendingOf(state).some(({ call, condition }) => call.mayWait || condition))
     interruptAll(state);

@@ -4,7 +4,10 @@
 import { realTimers } from "../../model/real-timers.ts";
 import { causesOf } from "../../model/thrown.ts";
 import type { Node } from "./promise-graph.ts";
-import { MAX_UNWINDING_MS, nextTurn } from "./unwinding.ts";
+import { nextTurn } from "./unwinding.ts";
+
+/** How long after its last error an execution is listened for. */
+const MAX_LISTENING_MS = 600_000;
 
 export interface Rejections {
   /** Records an error that a call throws to the handler. `node` is the call's promise. */
@@ -32,7 +35,7 @@ export function rejectionsOf(): Rejections {
       listen();
       // Stop listening after a while, because `close` is never called for a handler that hangs.
       realTimers.clearTimeout(timer);
-      timer = realTimers.setTimeout(() => unhandled.size > 0 || leave(), MAX_UNWINDING_MS).unref();
+      timer = realTimers.setTimeout(() => unhandled.size > 0 || leave(), MAX_LISTENING_MS).unref();
     },
     async close() {
       if (errors.size === 0) return [];
