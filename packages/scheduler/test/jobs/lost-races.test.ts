@@ -1,7 +1,9 @@
 // Races that a timer or a whole function takes part in.
 import { setTimeout } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
-import { type HandlerContext, RateLimitError } from "../../src/index.ts";
+import { createScheduler, type HandlerContext, RateLimitError } from "../../src/index.ts";
+import { intercept } from "../support/intercept.ts";
+import { memoryStore } from "../support/internal-stores.ts";
 import { EVERY_TRACKING, WATCHED_OR_NOT, schedulerOf as watched } from "../support/one-handler.ts";
 import { isBun } from "../support/runtime.ts";
 
@@ -140,6 +142,39 @@ it.skipIf(isBun)("a timer's win holds although its branch makes no call", async 
   });
   expect((await run()).result).toBe("timeout");
 });
+
+it.skipIf(isBun)(
+  "a timer that now beats a stored step fails the Job before its branch",
+  async () => {
+    const store = memoryStore(Date.now);
+    const calls: string[] = [];
+    const read: typeof store.jobData.read = async (...given) => {
+      if (calls.length > 0) await setTimeout(300);
+      return store.jobData.read(...given);
+    };
+    async function a({ step, receive }: HandlerContext) {
+      const verdict = await Promise.race([
+        step("screen", () => "clear"),
+        setTimeout(100, "timeout"),
+      ]);
+      await step(verdict, () => calls.push(verdict));
+      await receive("go", DAY);
+    }
+    const scheduler = createScheduler({
+      store: intercept(store, { jobData: { read } }),
+      work: { a },
+      onEvent() {},
+    });
+    const { id } = await scheduler.enqueue({ work: "a" });
+    await scheduler.runDue();
+    await scheduler.send(id, "go", null);
+    await scheduler.runDue();
+    expect([(await scheduler.job(id))?.message, calls]).toEqual([
+      expect.stringContaining("would now lose"),
+      ["clear"],
+    ]);
+  },
+);
 
 it("a step that has beaten a timer wins again after a deploy has removed the step before", async () => {
   let runs = 0;

@@ -3,6 +3,7 @@
 import { currentTask } from "@mesh/jobs";
 import type { HandlerContext } from "../../model/handler-context.ts";
 import { readJob } from "../../model/job-state.ts";
+import { inScope, unseen } from "../../model/neutral-context.ts";
 import type { JobRecord } from "../../model/records.ts";
 import { isFatal, SNOOZE } from "../attempt/attempt.ts";
 import { warn } from "../attempt/warnings.ts";
@@ -101,7 +102,12 @@ export function callsOf(given: Omit<CallState, "outcomes" | "loop" | "phase">): 
   };
   const { outcomes, loop } = state;
   const [childCalls, receiver] = [childCallsOf(handle), receiverOf(handle)];
-  watcher.graph.onPlainWin = () => noteTimerWin(state);
+  watcher.graph.onPlainWin = (race) =>
+    void unseen(() =>
+      inScope(undefined, () =>
+        noteTimerWin(state, race).then((error) => error && fail(state, error)),
+      ),
+    );
   let refusals = 0;
   const refuse = (): Promise<never> => {
     markHandled(watcher.graph);

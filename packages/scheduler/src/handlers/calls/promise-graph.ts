@@ -62,7 +62,7 @@ export interface Graph {
   /** The combinators that have settled before all of their members. */
   readonly decided: Node[];
   /** Called when a promise outside any step, such as a timer, wins a race that involves calls. */
-  onPlainWin?: () => void;
+  onPlainWin?: (race: Node) => void;
 }
 
 /** Builds the promise graph of one execution of a handler. */

@@ -2,11 +2,11 @@
 // elsewhere: a timer that won a race, or a stored error that lacks something.
 
 import { quote } from "@mesh/input";
-import { PermanentError } from "../../model/errors.ts";
 import type { Origin, StoredCall } from "../../model/journal-entries.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import { storedName } from "../../model/stored-names.ts";
-import { callsIn, plainAwaitsIn } from "./awaits.ts";
+import { fatal } from "../attempt/attempt.ts";
+import { callsIn, leadsTo, plainAwaitsIn } from "./awaits.ts";
 import type { Call } from "./call.ts";
 import type { CallState, PendingCall } from "./call-state.ts";
 import type { Journal } from "./journal.ts";
@@ -25,15 +25,27 @@ function overtakingOf({ outcomes, loop }: CallState): Origin["overtook"] {
 /** The name under which a timer's win is stored, like a call that has overtaken another. */
 const TIMER_WIN = "\ntimer";
 
-export function noteTimerWin(state: CallState): void {
+/**
+ * Stores that a timer has won this race. Returns an error if a stored call has beaten it in an
+ * earlier execution, as when the timer counts from a fixed time, or the journal loads slowly.
+ */
+export async function noteTimerWin(state: CallState, race: Node): Promise<Error | undefined> {
   const { outcomes, loop } = state;
   const { unmade, indexes } = outcomes;
   const overtook = overtakingOf(state);
+  const losers = [...outcomes.pending.values()].filter(({ node }) => leadsTo(node, race));
   loop.overtaking = overtook;
+  const journal = await outcomes.loading?.catch(() => undefined);
+  const earlier = [...unmade].filter((one) => indexes.has(one.overtook?.call ?? ""));
+  for (const one of earlier) if (one.call === TIMER_WIN) unmade.delete(one);
+  const winner = losers.find(({ call }) => {
+    const entry = call.kind === "children" ? undefined : journal?.get(call.stored);
+    return entry?.origin !== undefined && !entry.position.timing?.isIdle;
+  });
+  if (winner && earlier.length === 0) return raceError(winner, "won", "lose");
   if (overtook)
     outcomes.failures?.addOvertaker({ call: TIMER_WIN, after: overtook.after, overtook });
-  for (const one of unmade)
-    if (one.call === TIMER_WIN && indexes.has(one.overtook?.call ?? "")) unmade.delete(one);
+  return undefined;
 }
 
 /** Where in the handler's execution a call is made now. */
@@ -63,7 +75,7 @@ export function isOvertaken(state: CallState, item: PendingCall): boolean | Erro
     const isRaced = plainAwaitsIn(watcher.graph).some((one) => one.isRaced);
     const limitMs = overtook.ms * TIMER.factor + (isRaced ? TIMER.racedMs : TIMER.slackMs);
     if (realTimers.now() - item.madeAt < limitMs) return true;
-    if (isRaced) return raceError(item);
+    if (isRaced) return raceError(item, "lost", "win");
     outcomes.unmade.delete(stored);
   }
   return false;
@@ -72,10 +84,11 @@ export function isOvertaken(state: CallState, item: PendingCall): boolean | Erro
 const mayAwaitTimer = ({ hasHooks, isComplete, pending }: Graph): boolean =>
   !hasHooks || !isComplete || [...pending.keys()].some(({ kind }) => kind === "plain");
 
-function raceError({ call }: PendingCall): Error {
-  const what = `${quote(call.name)} lost against a promise outside any step in an earlier run`;
+function raceError({ call }: PendingCall, before: string, now: string): Error {
+  const what = `${quote(call.name)} has ${before} a race against a promise outside any step`;
   const fix = 'race it against a delayed step, as in step("timeout", () => {}, { delaySeconds })';
-  return new PermanentError(`${what}, and would now win: ${fix}`);
+  // The error is not permanent, because the cause may be a slow moment.
+  return fatal(new Error(`${what}, and would now ${now} it: ${fix}`));
 }
 
 /**

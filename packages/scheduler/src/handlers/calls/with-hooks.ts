@@ -381,7 +381,8 @@ function settled(promise: Tagged): void {
   graph.decided.push(node);
   if (!isRace(node) || !graph.isAfterPlain || node.scope?.isStep) return;
   const mayHaveCalls = node.endedCalls !== graph.endedCalls || pendingCalls(graph).length > 0;
-  if (members.some(({ call }) => call) || (mayHaveCalls && isBranch(node))) graph.onPlainWin?.();
+  if (members.some(({ call }) => call) || (mayHaveCalls && isBranch(node)))
+    graph.onPlainWin?.(node);
 }
 
 function endReaction(reaction: HookedNode): void {

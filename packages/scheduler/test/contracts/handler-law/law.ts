@@ -34,7 +34,7 @@ export function handlerLaw(
       fc.pre(allowed !== undefined);
       const actual = await execute(program, deploy);
       if (!allowed.some((history) => matches(actual, history))) {
-        fc.pre(!mayHideTimer(program));
+        fc.pre(!actual.isRaceRefused && !mayHideTimer(program));
         throw new Error(explain(actual, allowed));
       }
     });
