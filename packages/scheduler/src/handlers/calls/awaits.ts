@@ -67,14 +67,6 @@ export function racesOf(node: Node, isDeep = false, depth = 0): readonly Node[] 
   });
 }
 
-/** Whether the combinator waits, or has waited, for this promise, however indirectly. */
-export const leadsTo = (node: Node, combinator: Node, depth = 0): boolean =>
-  node === combinator ||
-  (depth < MAX_DEPTH &&
-    [...node.users].some((user) =>
-      leadsTo(user.into ?? user.owner ?? user, combinator, depth + 1),
-    ));
-
 export const callsIn = ({ members = [] }: Node): readonly Call[] =>
   members.flatMap(({ call }) => call ?? []);
 

@@ -164,6 +164,7 @@ async function resultOf(state: CallState, item: PendingCall): Promise<unknown> {
   const held = "run" in found && mayBeInLoser(state, item) ? whenAwaited(found) : found;
   const ready = "check" in held ? await untilMet(state, item, held) : held;
   if (item.condition && !state.loop.interrupted) await saveFailures(state);
+  if (isFatal(outcomes.late?.error)) throw outcomes.late?.error;
   if (mustHandOver(state, item))
     return (await untilMet(state, item, handOverOf(state))).run(controlOf(state, item));
   outcomes.signal.throwIfAborted();

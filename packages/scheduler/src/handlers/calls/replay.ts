@@ -6,7 +6,7 @@ import type { Origin, StoredCall } from "../../model/journal-entries.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import { storedName } from "../../model/stored-names.ts";
 import { fatal } from "../attempt/attempt.ts";
-import { callsIn, leadsTo, plainAwaitsIn } from "./awaits.ts";
+import { callsIn, plainAwaitsIn } from "./awaits.ts";
 import type { Call } from "./call.ts";
 import type { CallState, PendingCall } from "./call-state.ts";
 import type { Journal } from "./journal.ts";
@@ -33,7 +33,7 @@ export async function noteTimerWin(state: CallState, race: Node): Promise<Error 
   const { outcomes, loop } = state;
   const { unmade, indexes } = outcomes;
   const overtook = overtakingOf(state);
-  const losers = [...outcomes.pending.values()].filter(({ node }) => leadsTo(node, race));
+  const losers = callsIn(race).flatMap((call) => outcomes.pending.get(call) ?? []);
   loop.overtaking = overtook;
   const journal = await outcomes.loading?.catch(() => undefined);
   const earlier = [...unmade].filter((one) => indexes.has(one.overtook?.call ?? ""));

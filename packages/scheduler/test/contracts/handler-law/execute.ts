@@ -44,8 +44,6 @@ export type Deploy = (service: {
 }) => Driver;
 
 export interface Execution extends History {
-  /** Whether Mesh has failed the Job, because a pause of a millisecond would change a race. */
-  readonly isRaceRefused: boolean;
   /** The interruptions that took place. */
   readonly notes: readonly string[];
 }
@@ -104,8 +102,7 @@ export async function execute(program: Program, deploy: Deploy): Promise<Executi
   const { at, error } = lastEnd();
   const ends = { succeeded: `${at}: returns ${job?.result}`, failed: `${at}: throws ${error}` };
   const end = Reflect.get(ends, `${job?.status}`) ?? `is ${job?.status}`;
-  const isRaceRefused = job?.message?.includes("a race against a promise") === true;
-  return { runs: effects.runs, notes: effects.notes, end, isRaceRefused };
+  return { runs: effects.runs, notes: effects.notes, end };
 }
 
 /** The test scheduler, on which a pause stands for the absence of workers. It is one process. */

@@ -34,7 +34,7 @@ export function handlerLaw(
       fc.pre(allowed !== undefined);
       const actual = await execute(program, deploy);
       if (!allowed.some((history) => matches(actual, history))) {
-        fc.pre(!actual.isRaceRefused && !mayHideTimer(program));
+        fc.pre(!racesPause(program));
         throw new Error(explain(actual, allowed));
       }
     });
@@ -71,13 +71,10 @@ const STOPPED_IN_PLAIN_AWAIT: Program = {
   changesProcess: false,
 };
 
-/** The limit of a run that is not watched: a timer's win is stored only with a later call. */
-function mayHideTimer({ body, earlierJob, allowanceEndsAfter }: Program): boolean {
-  const mayBeUnwatched = earlierJob === "usedUpAllowance" || allowanceEndsAfter !== null;
+/** Whether a racing function pauses in real time, so that a slow replay can change the race. */
+function racesPause({ body }: Program): boolean {
   const races = nodesOf(body).filter(({ kind }) => kind === "race" || kind === "any");
-  return (
-    mayBeUnwatched && earlierJob !== "waited" && nodesOf(races).some(({ kind }) => kind === "pause")
-  );
+  return nodesOf(races).some((node) => node.kind === "pause" && node.pause !== "null");
 }
 
 /** Whether the program keeps to the limit for a runtime without promise hooks. */
