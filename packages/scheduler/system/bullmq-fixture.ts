@@ -104,8 +104,8 @@ export function writeProjectOfVersion(folder: string, version: string): string {
 
 /** A new Redis and a new database for a project. Everything that it starts ends with the test. */
 export async function openSite(folder: string): Promise<Site> {
-  const require = createRequire(join(folder, "index.js"));
-  const { Queue, Worker, FlowProducer } = require("bullmq");
+  const load = createRequire(join(folder, "index.js"));
+  const { Queue, Worker, FlowProducer } = load("bullmq");
   const port = String(await freePort());
   const server = run("redis-server", ["--bind", "127.0.0.1", "--port", port, "--save", ""], folder);
   await expect.poll(server.output, POLL).toContain("Ready to accept connections");
@@ -113,7 +113,7 @@ export async function openSite(folder: string): Promise<Site> {
   const pool = new pg.Pool({ connectionString: urls.DATABASE_URL });
   onTestFinished(() => pool.end());
   const connection = { host: "127.0.0.1", port: Number(port) };
-  const redis = new (require("ioredis").Redis)(connection);
+  const redis = new (load("ioredis").Redis)(connection);
   onTestFinished(() => redis.disconnect());
   const closing = <T extends Closable>(one: T): T => {
     onTestFinished(() => one.close());
