@@ -40,9 +40,9 @@ export async function close(
   const hasWaits = pendingOf(state).some(({ call }) => call.mayWait);
   if (!ending && !mistake && !outcomes.isStopped && !loop.interrupted && hasWaits)
     await untilIdle("returned");
-  state.hasReturned = isDone();
+  state.hasReturned = isDone() && !outcomes.isStopped;
   // Wait for running steps, so that none runs a second time, and none fails unnoticed.
-  if (isDone() ? workingOf(state).some(isWanted) : outcomes.pending.size > 0)
+  if (state.hasReturned ? workingOf(state).some(isWanted) : outcomes.pending.size > 0)
     await waitAtMost(untilIdle("closing"), MAX_ABANDONED_MS);
   const unfinished = workingOf(state).filter(isWanted).map(unfinishedError);
   const ignored = [...(await outcomes.rejections.close()), ...unfinished];

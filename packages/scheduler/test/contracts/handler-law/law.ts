@@ -47,6 +47,8 @@ export function handlerLaw(
     if (!hasWorkers) return;
     it("keeps its path after a stop, a lost worker, a rate limit or a retry", () =>
       check(interruptedPrograms, numRuns));
+    it("repeats no step that has lost a race during a stop", () =>
+      check(fc.constant(STOPPED_IN_RACE), 10));
     it.skipIf(isBun)("is not suspended in a plain await by a stop", () =>
       check(fc.constant(STOPPED_IN_PLAIN_AWAIT), 1),
     );
@@ -69,6 +71,23 @@ const STOPPED_IN_PLAIN_AWAIT: Program = {
   earlierJob: "waited",
   allowanceEndsAfter: null,
   changesProcess: false,
+};
+
+const STOPPED_IN_RACE: Program = {
+  ...STOPPED_IN_PLAIN_AWAIT,
+  body: [
+    {
+      kind: "await",
+      value: {
+        kind: "race",
+        members: [
+          { kind: "step", name: "s1", takes: "setTimeout(2)", throws: null },
+          { kind: "receive", name: "r2", isShared: false, timeout: 10_038, sends: [{ at: 297 }] },
+          { kind: "step", name: "s3", takes: null, throws: null, delay: 11_000 },
+        ],
+      },
+    },
+  ],
 };
 
 /** Whether a racing function pauses in real time, so that a slow replay can change the race. */
