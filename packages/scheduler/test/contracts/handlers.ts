@@ -284,10 +284,7 @@ export function handlerContract(name: string, make: Make): void {
         a: (context) => ({ ...context }).step("s", () => 6),
         b: { handler: (context) => ({ ...context }).step("s", () => 7) },
       });
-      expect([await run(), await run({ work: "b" })]).toMatchObject([
-        { result: 6 },
-        { result: 7 },
-      ]);
+      expect([await run(), await run({ work: "b" })]).toMatchObject([{ result: 6 }, { result: 7 }]);
     });
 
     it("leaves a step unfinished that returns a snooze", async () => {
