@@ -32,6 +32,8 @@ export async function close(
 ): Promise<CallsEnding> {
   const { outcomes, loop } = state;
   const isRefused = rateLimitOf(ending?.error) !== undefined;
+  // A worker that stops does not count a failure, also of a run that has only replayed its calls.
+  if (ending) outcomes.signal ??= state.handle.signal();
   const isDone = (): boolean => !ending && !isSnoozed() && !loop.interrupted;
   const mistake = loop.interrupted ? undefined : detourOf(state);
   if (!isDone() && !isRefused && !loop.interrupted && !mistake) warnIfStuck(state, ending?.error);
