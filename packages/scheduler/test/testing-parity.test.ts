@@ -1,7 +1,6 @@
 // What a handler or a hook does to other Jobs has the same effect on the test scheduler as on a
 // real one with one slot.
 import { once } from "node:events";
-import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { createScheduler, defineWork, type HandlerContext, type Scheduler } from "../src/index.ts";
 import { createTestScheduler, memoryStore } from "../src/testing.ts";
@@ -169,7 +168,9 @@ describe.each(["real", "test"])("on the %s scheduler with one slot", (kind) => {
 
   it("a parent learns of the child that failed first", async () => {
     const leaf = async (): Promise<void> => {
-      await sleep(2);
+      // On a real clock, two children must not end in the same millisecond.
+      const startedAt = Date.now();
+      await vi.waitUntil(() => Date.now() > startedAt, { interval: 1 });
       throw new Error("the card was declined");
     };
     const jobs = IDS.map((id, priority) => ({ work: "leaf", id, priority }));

@@ -1,9 +1,8 @@
 import { mapOf, quote } from "@mesh/input";
 import type { MessageName, MessageValue } from "../model/contract.ts";
-import { decodeValue } from "../model/encoder.ts";
 import type { Defined } from "../model/enqueued-job.ts";
 import { rangeError, typeError, unknownJob } from "../model/errors.ts";
-import { decodeOutcome, describeRefusal, encodeOrRefuse } from "../model/values.ts";
+import { describeRefusal, encodeOrRefuse, parseStoredValue } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { MAX_MESSAGE_BYTES, MAX_UNREAD } from "../stores/waits.ts";
 import { check, keyName } from "../validation/input.ts";
@@ -75,7 +74,7 @@ export function sender(ready: (transaction?: unknown) => Promise<Runtime>) {
       const refuse = (why: string): Error => typeError("invalidArgument", `${notSent}: ${why}`);
       if (work !== (expected ?? work)) throw refuse(`it is a Job of ${work}, not of ${expected}`);
       if (work !== undefined) {
-        const message = { work, name, value: decodeValue(decodeOutcome(value)) };
+        const message = { work, name, value: parseStoredValue(value) };
         await checkMessage(definitions?.contractOf(work), message, refuse);
       }
     }

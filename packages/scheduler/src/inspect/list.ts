@@ -1,11 +1,10 @@
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import type { JobRow } from "@mesh/views";
 import { sumOf } from "../model/collections.ts";
-import { decodeValue } from "../model/encoder.ts";
 import { typeError } from "../model/errors.ts";
 import { flowColumns } from "../model/flow-keys.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
-import { decodeOutcome } from "../model/values.ts";
+import { parseStoredValue } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
 import {
   isCutBySize,
@@ -85,9 +84,7 @@ export async function listJobs(runtime: Runtime, query: JobsQuery): Promise<Jobs
   for (let record = records.shift(); record !== undefined; record = records.shift()) {
     const job = listedJob(runtime.redactor?.job(record) ?? record);
     const stored = progress?.get(keyText(record));
-    items.push(
-      stored === undefined ? job : { ...job, progress: decodeValue(decodeOutcome(stored)) },
-    );
+    items.push(stored === undefined ? job : { ...job, progress: parseStoredValue(stored) });
   }
   if (next === undefined && skip === 0) return { items };
   const cursor = formatPageStart({ after: next, skip });

@@ -16,7 +16,7 @@ import { explainCause } from "../model/losses.ts";
 import { dueAtOf } from "../model/phase.ts";
 import type { JobRecord, ScheduleRecord } from "../model/records.ts";
 import { type JobTemplate, scheduleFields, stateOf } from "../model/schedule.ts";
-import { decodeOutcome } from "../model/values.ts";
+import { decodeOutcome, parseStoredValue } from "../model/values.ts";
 import { isRealTime } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { type JobDataEntry, logOf } from "../stores/job-data.ts";
@@ -321,10 +321,10 @@ export function reportsOf(entries: readonly JobDataEntry[]): JobReports {
     .map(({ name, at, value }) => ({
       name,
       at: new Date(at),
-      result: decodeValue(decodeOutcome(value)),
+      result: parseStoredValue(value),
     }));
   return {
-    ...(progress && { progress: decodeValue(decodeOutcome(progress.value)) }),
+    ...(progress && { progress: parseStoredValue(progress.value) }),
     ...(lines.length > 0 && { logs: lines.map((line) => ({ ...line, at: new Date(line.at) })) }),
     ...(dropped > 0 && { droppedLogs: dropped }),
     ...(steps.length > 0 && { steps }),

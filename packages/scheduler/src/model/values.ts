@@ -1,4 +1,5 @@
 import {
+  decodeValue,
   type Encoded,
   type EncodeOptions,
   encodeValue,
@@ -54,6 +55,10 @@ export const describeRefusal = ({ path, message, help }: Refusal): string =>
 
 /** Parses an outcome. Its value stays encoded until `decodeValue` restores dates and bytes. */
 export const decodeOutcome = (json: string | undefined): Outcome => JSON.parse(json ?? "{}");
+
+/** The value of a stored outcome, with its dates and bytes. Undefined if it has none. */
+export const parseStoredValue = (json: string | undefined): unknown =>
+  decodeValue(decodeOutcome(json));
 
 /** Why the value could not be stored, without parsing one that was. */
 export const errorOf = (json: string | undefined): string | undefined =>

@@ -2,7 +2,6 @@ import { startWindowMs } from "@mesh/jobs/internal";
 import { summarizeError } from "@mesh/views";
 import { attemptNumber } from "../handlers/context.ts";
 import { type AttemptEnding, endOf } from "../jobs/transitions.ts";
-import { decodeValue } from "../model/encoder.ts";
 import { jobEvent } from "../model/events.ts";
 import type { EndedAttempt } from "../model/handler.ts";
 import { decodeInput } from "../model/input.ts";
@@ -10,7 +9,7 @@ import { readJob } from "../model/job-state.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import type { JobRecord } from "../model/records.ts";
 import { fieldOf, messageOf } from "../model/thrown.ts";
-import { decodeOutcome } from "../model/values.ts";
+import { parseStoredValue } from "../model/values.ts";
 import { advanceJob } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { attemptResultOf } from "./report.ts";
@@ -67,7 +66,7 @@ export function callOnSucceeded(
   const definition = runtime.definitions?.definitionOf(record.work);
   if (definition?.onSucceeded === undefined) return undefined;
   return guarded(runtime, record, "onSucceeded", async () => {
-    const result = decodeValue(decodeOutcome(stored.result));
+    const result = parseStoredValue(stored.result);
     await definition.onSucceeded?.({ ...describe(record), result });
   });
 }

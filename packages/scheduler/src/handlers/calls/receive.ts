@@ -4,7 +4,7 @@ import { decodeValue } from "../../model/encoder.ts";
 import type { ReceiveOptions } from "../../model/handler-context.ts";
 import { callName, isTimeout } from "../../model/journal-entries.ts";
 import { storedName } from "../../model/stored-names.ts";
-import { decodeOutcome } from "../../model/values.ts";
+import { parseStoredValue } from "../../model/values.ts";
 import { NO_TIMEOUT } from "../../model/waits.ts";
 import { deadlineNameOf, type Message } from "../../stores/waits.ts";
 import { duration, durationMs } from "../../validation/durations.ts";
@@ -142,14 +142,14 @@ function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Co
     );
     for (const [other, at] of ends) if (other === stored || at === DROPPED) ends.delete(other);
     await publishDeadline();
-    const value = decodeValue(decodeOutcome((message as Message).value));
+    const value = parseStoredValue((message as Message).value);
     return parse ? parse(value) : value;
   };
   /** The oldest unread message. Throws if the schema refuses it, which leaves it unread. */
   const checkedOldest = async (poll: Poll) => {
     const found = (await receiver.oldest(poll)).get(name);
     const message = found && parse && (await readOldest());
-    if (message) await parse(decodeValue(decodeOutcome(message.value)));
+    if (message) await parse(parseStoredValue(message.value));
     return found;
   };
   return {
