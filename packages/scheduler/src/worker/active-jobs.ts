@@ -75,6 +75,7 @@ export function startAttempt(
   const drain = {
     hasBegun: (): boolean => worker.isStopped,
     interrupt: (): void => abort(worker, attempt, "stopping"),
+    exempt: (): void => void Object.assign(attempt, { isExempt: true }),
   };
   runHandler(
     handler,
@@ -325,6 +326,7 @@ const abortReasonOf = (cause: AbortCause): Error =>
  */
 export function abort(worker: WorkerState, attempt: Running, cause: AbortCause): void {
   if (attempt.ending !== undefined || attempt.isReleased) return;
+  if (cause === "stopping" && attempt.isExempt) return;
   const { code, text } = REASONS[cause];
   attempt.isInterrupted ||= code === "leaseLost" || code === "stopping";
   const isFirst = attempt.abortReason === undefined;

@@ -91,6 +91,8 @@ export interface Running {
   abandonFor: "cancelled" | "deadline" | "takenOver" | undefined;
   /** The lease was lost or the process stops, so a failure of the handler does not count. */
   isInterrupted: boolean;
+  /** Set once the handler has failed, so that a later stop does not undo the attempt. */
+  isExempt?: boolean;
   /**
    * Whether the attempt occupies a slot. It can keep the slot after its handler has ended, while
    * `onError` runs or the queue's next Jobs are being fetched.

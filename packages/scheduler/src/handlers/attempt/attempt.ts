@@ -20,6 +20,8 @@ export interface AttemptHandle {
     hasBegun(): boolean;
     /** Aborts the attempt as a stop does, so that another worker continues the Job. */
     interrupt(): void;
+    /** Keeps a stop from aborting the attempt, whose handler has ended. */
+    exempt(): void;
   };
   /** Present once the handler has called a function of its context. */
   readonly tools?: { logOnce(text: string): void } | undefined;

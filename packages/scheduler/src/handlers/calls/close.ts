@@ -65,11 +65,12 @@ export async function close(
   try {
     if (!lateError && unmet) await failures?.save();
     else if (!isRefused && isStopping(state)) await failures?.save();
-    else if (ending || lateError)
-      await failures?.forget(
-        lateError ? { errors: [lateError, ...own] } : ending?.error,
-        isRefused,
-      );
+    else if (ending || lateError) {
+      // The forgotten steps run again, which only a failure that counts may cause.
+      state.handle.drain.exempt();
+      const error = lateError ? { errors: [lateError, ...own] } : ending?.error;
+      await failures?.forget(error, isRefused);
+    }
   } catch (error) {
     return { lateError: lateError ?? (ending && !isRefused ? undefined : error) };
   }

@@ -11,6 +11,7 @@ import {
   programs,
   programsWithOutage,
   STARTS_AT,
+  type Step,
 } from "./programs.ts";
 import { sourceOf } from "./source.ts";
 
@@ -49,6 +50,9 @@ export function handlerLaw(
       check(interruptedPrograms, numRuns));
     it("repeats no step that has lost a race during a stop", () =>
       check(fc.constant(STOPPED_IN_RACE), 10));
+    it.skipIf(isBun)("counts a failure although a stop arrives while it is stored", () =>
+      check(fc.nat(9).map(stoppedAfterFailure), 50),
+    );
     it.skipIf(isBun)("is not suspended in a plain await by a stop", () =>
       check(fc.constant(STOPPED_IN_PLAIN_AWAIT), 1),
     );
@@ -89,6 +93,27 @@ const STOPPED_IN_RACE: Program = {
     },
   ],
 };
+
+const stepOf = (name: string, fields: Partial<Step> = {}): Step => ({
+  kind: "step",
+  name,
+  takes: null,
+  throws: null,
+  ...fields,
+});
+
+/** For one value of `after`, the stop arrives during the write that lets the step run again. */
+const stoppedAfterFailure = (after: number): Program => ({
+  ...STOPPED_IN_PLAIN_AWAIT,
+  body: [
+    {
+      kind: "start",
+      call: stepOf("s1", { throws: "TypeError" }),
+      body: [{ kind: "await", value: stepOf("s2", { delay: 10_297 }) }],
+    },
+  ],
+  interruptions: [{ kind: "stop", after }],
+});
 
 /** Whether a racing function pauses in real time, so that a slow replay can change the race. */
 function racesPause({ body }: Program): boolean {

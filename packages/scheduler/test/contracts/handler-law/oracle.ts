@@ -109,6 +109,8 @@ interface World {
   now: number;
   /** Whether the law leaves the program open. */
   isOpen: boolean;
+  /** The law leaves the program open if any of these holds in the end. */
+  readonly doubts: (() => boolean)[];
   /** Set once the handler has thrown, after which a step with a time need not start. */
   hasThrown?: boolean;
   readonly outage: Program["outage"];
@@ -131,6 +133,7 @@ function evaluate(program: Program, choose: (count: number) => number): AllowedH
   const world: World = {
     now: STARTS_AT,
     isOpen: false,
+    doubts: [],
     outage,
     unread: messagesOf(program),
     times: new Set(),
@@ -160,6 +163,7 @@ function evaluate(program: Program, choose: (count: number) => number): AllowedH
   world.isOpen ||= [...world.waits].some(
     ({ scope, lostAt }) => scope?.isLeftBehind?.() && lostAt?.() !== undefined,
   );
+  world.isOpen ||= world.doubts.some((holds) => holds());
   if (world.isOpen || last.some((run) => run.isOpen?.())) return undefined;
   // A delay or children that the handler never awaited hold the Job after it has returned.
   // So do those of a loser that has ended, because the Job cannot tell whose they were.
@@ -335,9 +339,14 @@ function runCombinator(
         scope.lostAt?.() ??
         (member.kind === "branch" && isRace(group) && hasLost() ? group.decidedAt : undefined),
     };
+    // A function that has thrown leaves its other branches running, unless it has lost by then.
+    const mayLeaveBranch = nodesOf(member).filter((part) => part.kind === "branch").length > 1;
     const isTimed = hasBranch || nodesOf(member).some(isPlainStep);
     runMember(world, member, inner, (outcome) => {
       const { text, classes } = outcome;
+      if (classes && mayLeaveBranch && member.kind === "branch" && isRace(group)) {
+        world.doubts.push(hasLost);
+      }
       const decide = (): void => {
         if (group.decidedBy !== undefined) return;
         Object.assign(group, { decidedBy: index, decidedAt: world.now });
