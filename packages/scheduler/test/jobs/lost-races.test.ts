@@ -143,9 +143,9 @@ it.skipIf(isBun)("a timer's win holds although its branch makes no call", async 
   expect((await run()).result).toBe("timeout");
 });
 
-it.skipIf(isBun)(
-  "a timer that now beats a stored step fails the Job before its branch",
-  async () => {
+it.skipIf(isBun).each(LIMITS.slice(0, 2))(
+  "a timer that now beats a stored step in %s fails the Job before its branch",
+  async (_, limit) => {
     const store = memoryStore(Date.now);
     const calls: string[] = [];
     const read: typeof store.jobData.read = async (...given) => {
@@ -153,10 +153,8 @@ it.skipIf(isBun)(
       return store.jobData.read(...given);
     };
     async function a({ step, receive }: HandlerContext) {
-      const verdict = await Promise.race([
-        step("screen", () => "clear"),
-        setTimeout(100, "timeout"),
-      ]);
+      const screen = step("screen", () => "clear");
+      const verdict = (await limit(screen, 100)) as string;
       await step(verdict, () => calls.push(verdict));
       await receive("go", DAY);
     }
@@ -277,4 +275,49 @@ it.skipIf(isBun)("a loser starts no plain step either, also after a hundred Jobs
   });
   for (let count = 0; count < 100; count += 1) await run(false);
   expect([(await run(true)).status, charges]).toEqual(["succeeded", 0]);
+});
+
+describe.skipIf(isBun).each(WATCHED_OR_NOT)("a handler's first race, %s,", (_, schedulerOf) => {
+  type Rival = (context: HandlerContext) => Promise<unknown>;
+  it.each<[string, Rival]>([
+    ["a timer", () => setTimeout(10)],
+    ["a step", ({ step }) => step("quick", () => {})],
+    ["a function", ({ step }) => traced(() => step("quick", () => {}))],
+  ])("stops a function that has lost against %s", async (_, rival) => {
+    const calls: string[] = [];
+    const { run } = await schedulerOf(async (context) => {
+      const { step } = context;
+      const card = async () => {
+        await step("authorize", () => setTimeout(60, calls.push("authorize")));
+        await step("charge", () => calls.push("charge"));
+      };
+      await Promise.race([card(), rival(context)]);
+      await step("invoice", () => setTimeout(120, calls.push("invoice")));
+    });
+    expect([(await run()).status, calls]).toEqual(["succeeded", ["authorize", "invoice"]]);
+  });
+
+  it("keeps a timer's win although the step ended before the next call", async () => {
+    const { run } = await schedulerOf(async ({ step, receive }) => {
+      const screen = step("screen", () => setTimeout(60, "clear"));
+      const verdict = await Promise.race([screen, setTimeout(20, "timeout")]);
+      await setTimeout(100);
+      await receive("go", DAY);
+      return verdict;
+    });
+    expect((await run()).result).toBe("timeout");
+  });
+
+  it("runs every step of a function that is awaited late", async () => {
+    const calls: string[] = [];
+    const { run } = await schedulerOf(async ({ step }) => {
+      const early = traced(async () => {
+        await step("a", () => calls.push("a"));
+        await step("b", () => calls.push("b"));
+      });
+      await step("slow", () => setTimeout(60, calls.push("slow")));
+      await early;
+    });
+    expect([(await run()).status, calls]).toEqual(["succeeded", ["a", "slow", "b"]]);
+  });
 });

@@ -29,8 +29,8 @@ export const MAX_ABANDONED_MS = 600_000;
 /** How often the conditions of waiting calls are checked while other code of the handler runs. */
 const POLL_MS = 500;
 /**
- * The snooze reason for a handler that reached a wait before its promises were tracked. It tells
- * the next worker to track them from the first line.
+ * The snooze reason for a handler that reached a wait or a race before its promises were tracked.
+ * It tells the next worker to track them from the first line.
  */
 export const NOT_WATCHED = "the handler runs again before its first wait";
 
@@ -119,7 +119,7 @@ async function advance(state: CallState): Promise<boolean> {
   if (isCatchingUp && isInPlainAwait(state)) return true;
   // Untracked code may still be heading for a stored outcome that won against a waiting call. So
   // suspend, and replay the handler with tracking on.
-  if (isCatchingUp && mayLackBranch(state) && hasUnreplayed(state)) return suspend(state, []);
+  if (isCatchingUp && mayLackBranch(state) && hasUnreplayed(state)) return suspend(state);
   loop.hasCaughtUp = true;
   const { changes } = loop;
   await startEarliest(state);
@@ -331,9 +331,10 @@ function suspendIfIdle(state: CallState): void {
   if (workingOf(state).every(isStuck) && !isInPlainAwait(state)) suspend(state, unmet);
 }
 
-function suspend(state: CallState, unmet: readonly Unmet[]): false {
+/** Without `unmet`, the handler runs again at once, and is watched from its first line. */
+export function suspend(state: CallState, unmet?: readonly Unmet[]): false {
   const atOnce = { until: state.handle.runtime.store.now(), reason: NOT_WATCHED };
-  state.loop.suspendedFor = mayLackBranch(state) ? [atOnce] : unmet;
+  state.loop.suspendedFor = !unmet || mayLackBranch(state) ? [atOnce] : unmet;
   interruptAll(state);
   return false;
 }

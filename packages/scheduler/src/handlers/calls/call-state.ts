@@ -137,3 +137,7 @@ export const workingOf = (state: CallState): readonly PendingCall[] =>
  */
 export const isStopping = ({ outcomes }: CallState): boolean =>
   ["stopping", "leaseLost"].includes(outcomes.signal?.reason?.code);
+
+/** Whether the handler is still making calls, on a runtime that has promise hooks. */
+export const mayNeedHooks = ({ watcher, phase, loop }: CallState): boolean =>
+  watcher.graph.hasHooks === true && phase === "running" && !loop.interrupted;

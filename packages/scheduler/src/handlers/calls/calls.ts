@@ -2,14 +2,15 @@
 
 import { currentTask } from "@mesh/jobs";
 import type { HandlerContext } from "../../model/handler-context.ts";
+import { isInHandler } from "../../model/handler-frame.ts";
 import { readJob } from "../../model/job-state.ts";
 import { inScope, unseen } from "../../model/neutral-context.ts";
 import type { JobRecord } from "../../model/records.ts";
 import { isFatal, SNOOZE } from "../attempt/attempt.ts";
 import { warn } from "../attempt/warnings.ts";
 import type { Call, Unmet } from "./call.ts";
-import { fail, NOT_WATCHED, newLoop } from "./call-loop.ts";
-import type { CallState } from "./call-state.ts";
+import { fail, NOT_WATCHED, newLoop, suspend } from "./call-loop.ts";
+import { type CallState, mayNeedHooks } from "./call-state.ts";
 import { childCallsOf, childrenCall } from "./children.ts";
 import { type CallsEnding, close } from "./close.ts";
 import { begin } from "./perform.ts";
@@ -119,6 +120,11 @@ export function callsOf(given: Omit<CallState, "outcomes" | "loop" | "phase">): 
   };
   const make = (create: () => Call): Promise<never> => {
     if (handle.hasSucceeded) warn(handle, "stepNotAwaited", AFTER_RETURN);
+    // A function that the handler does not await may have lost a race, which only hooks can tell.
+    if (mayNeedHooks(state) && !isInHandler()) {
+      watcher.open();
+      if (!watcher.graph.isComplete) suspend(state);
+    }
     if (loop.interrupted) return refuse();
     try {
       return begin(state, create()) as Promise<never>;

@@ -16,11 +16,13 @@ import {
   fail,
   MAX_ABANDONED_MS,
   noteReaction,
+  suspend,
   throwFrom,
 } from "./call-loop.ts";
 import {
   type CallState,
   isStopping,
+  mayNeedHooks,
   type PendingCall,
   pendingOf,
   workingOf,
@@ -161,7 +163,9 @@ async function resultOf(state: CallState, item: PendingCall): Promise<unknown> {
   outcomes.signal ??= watchAbort(state);
   // Throw before a wait stores its due time, so that the time counts from a live attempt.
   outcomes.signal.throwIfAborted();
-  const held = "run" in found && mayBeInLoser(state, item) ? whenAwaited(found) : found;
+  if (entersUnseenRace(state)) suspend(state);
+  const isHeld = mayBeInLoser(state, item) || (state.loop.suspendedFor && !item.origin.isNested);
+  const held = "run" in found && isHeld ? whenAwaited(found) : found;
   const ready = "check" in held ? await untilMet(state, item, held) : held;
   if (item.condition && !state.loop.interrupted) await saveFailures(state);
   if (isFatal(outcomes.late?.error)) throw outcomes.late?.error;
@@ -178,6 +182,14 @@ async function resultOf(state: CallState, item: PendingCall): Promise<unknown> {
   if (!item.condition && racesOf(item.node).flatMap(callsIn).some(isWaiting))
     await afterNextPoll(state);
   return ready.run(controlOf(state, item));
+}
+
+/** Whether steps are about to start in a race, whose timer an unwatched run would not see win. */
+function entersUnseenRace(state: CallState): boolean {
+  if (state.watcher.graph.isComplete || !mayNeedHooks(state)) return false;
+  const calls = pendingOf(state);
+  const areNew = calls.every((one) => one.state === "opening" && !one.call.mayWait);
+  return areNew && calls.some(({ node }) => racesOf(node).length > 0);
 }
 
 /** Whether the call or its function has lost a race, or may lose one as in an earlier run. */

@@ -6,9 +6,9 @@ import type { Origin, StoredCall } from "../../model/journal-entries.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import { storedName } from "../../model/stored-names.ts";
 import { fatal } from "../attempt/attempt.ts";
-import { callsIn, plainAwaitsIn } from "./awaits.ts";
+import { callsIn, plainAwaitsIn, racesOf } from "./awaits.ts";
 import type { Call } from "./call.ts";
-import type { CallState, PendingCall } from "./call-state.ts";
+import { type CallState, type PendingCall, pendingOf } from "./call-state.ts";
 import type { Journal } from "./journal.ts";
 import type { Graph, Node } from "./promise-graph.ts";
 
@@ -26,14 +26,14 @@ function overtakingOf({ outcomes, loop }: CallState): Origin["overtook"] {
 const TIMER_WIN = "\ntimer";
 
 /**
- * Stores that a timer has won this race. Returns an error if a stored call has beaten it in an
+ * Stores that a timer wins this race. Returns an error if a stored call has beaten it in an
  * earlier execution, as when the timer counts from a fixed time, or the journal loads slowly.
  */
 export async function noteTimerWin(state: CallState, race: Node): Promise<Error | undefined> {
   const { outcomes, loop } = state;
   const { unmade, indexes } = outcomes;
   const overtook = overtakingOf(state);
-  const losers = callsIn(race).flatMap((call) => outcomes.pending.get(call) ?? []);
+  const losers = pendingOf(state).filter(({ node }) => racesOf(node, true).includes(race));
   loop.overtaking = overtook;
   const journal = await outcomes.loading?.catch(() => undefined);
   const earlier = [...unmade].filter((one) => indexes.has(one.overtook?.call ?? ""));

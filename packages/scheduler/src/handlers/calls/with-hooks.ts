@@ -178,6 +178,7 @@ function noteUse(this: Tagged): PromiseConstructor {
   if (node === undefined || node.graph.isOpen || running.isUnseen) return Promise;
   const callers = makersOf(noteUse, 2).map((frame) => frame.getFunctionName());
   const into = /\b(race|any)\b/.test(`${callers}`) ? newNode("race", node.graph) : undefined;
+  if (into) node.graph.allowance.promises = Infinity;
   link(Object.assign(newNode("await", node.graph), { into }), node);
   return Promise;
 }
@@ -313,9 +314,9 @@ function join(member: HookedNode): void {
   const isKnown = into !== undefined && into.scope === member.scope && !into.isSettled;
   Object.assign(member, isKnown ? { kind: "member", into } : { kind: "await" });
   if (isKnown) into.members?.push(member);
-  // Only hooks see all of a race against a timer or a function, so they stay on for its handler.
-  const isPlainRace = isKnown && isRace(into) && !into.scope?.isStep && !member.call;
-  if (isPlainRace && pendingCalls(graph).length > 0) graph.allowance.promises = Infinity;
+  // Only hooks see all of a race that involves calls, so they stay on for its handler.
+  const isOuterRace = isKnown && isRace(into) && !into.scope?.isStep;
+  if (isOuterRace && pendingCalls(graph).length > 0) graph.allowance.promises = Infinity;
 }
 
 /**
@@ -369,6 +370,7 @@ function settled(promise: Tagged): void {
   if (node === undefined) return;
   const { graph, members } = node;
   node.wasLost = node.kind === "function" && hasLost(node);
+  if (isWonByPlain(node)) graph.onPlainWin?.(node);
   node.isSettled = true;
   graph.pending.delete(node);
   endReaction(node);
@@ -377,12 +379,16 @@ function settled(promise: Tagged): void {
     Object.assign(graph, { isAfterPlain: false, isHandingOver: true });
     realTimers.nextTick(() => Object.assign(graph, { isHandingOver: false }));
   }
-  if (!members?.some(({ source }) => source)) return;
-  graph.decided.push(node);
-  if (!isRace(node) || !graph.isAfterPlain || node.scope?.isStep) return;
-  const mayHaveCalls = node.endedCalls !== graph.endedCalls || pendingCalls(graph).length > 0;
-  if (members.some(({ call }) => call) || (mayHaveCalls && isBranch(node)))
-    graph.onPlainWin?.(node);
+  if (members?.some(({ source }) => source)) graph.decided.push(node);
+}
+
+/** Whether a plain promise is deciding this race against a call, or a function that makes calls. */
+function isWonByPlain(race: HookedNode): boolean {
+  const { graph, members = [] } = race;
+  if (!isRace(race) || !graph.isAfterPlain || race.scope?.isStep) return false;
+  if (!members.some(({ source }) => source)) return false;
+  const mayHaveCalls = race.endedCalls !== graph.endedCalls || pendingCalls(graph).length > 0;
+  return members.some(({ call }) => call) || (mayHaveCalls && isBranch(race));
 }
 
 function endReaction(reaction: HookedNode): void {
