@@ -35,6 +35,7 @@ export {
   isLossTimeout,
   lateSuccess,
   placeInQueue,
+  withoutCancellation,
 } from "./queries/lost-attempts.ts";
 export { budgetOf, isCurrentRound, type Round, roundOf } from "./queries/rounds.ts";
 export { decideStart } from "./queries/start.ts";

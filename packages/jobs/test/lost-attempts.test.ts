@@ -7,7 +7,12 @@ import {
   parseJobState,
   transitionJob,
 } from "../src/index.ts";
-import { crashIsolationMs, isLossTimeout, lateSuccess } from "../src/internal.ts";
+import {
+  crashIsolationMs,
+  isLossTimeout,
+  lateSuccess,
+  withoutCancellation,
+} from "../src/internal.ts";
 
 const send = (state: JobState, event: JobEvent) => transitionJob(state, event).state as JobState;
 
@@ -85,4 +90,29 @@ it("after one loss past its timeout, a Job is blamed for another unless it has s
   const snooze = { type: "taskSnoozed", taskId: "j-2", at: 6_000, until: 6_000 } as const;
   const woken = send(transitionJob(second, snooze).state as JobState, start);
   expect(isLossTimeout(woken, 11_000)).toBe(false);
+});
+
+it.each([true, false])("a success can overrule a cancellation (has started: %s)", (hasStarted) => {
+  const report = { type: "taskReported", taskId: "j-1", at: 1 } as const;
+  const before = hasStarted ? send(after(""), { ...report, status: "running" }) : after("");
+  const cancelled = send(before, { type: "cancelRequested", at: 2 });
+  const state = send(withoutCancellation(cancelled), {
+    ...report,
+    at: 3,
+    status: "stopped",
+    exitCode: 0,
+  });
+  expect(parseJobState(JSON.parse(JSON.stringify(state)))).toEqual(state);
+  expect([state.job.status, state.job.completedAt]).toEqual(["succeeded", 3]);
+});
+
+it("a deletion is not overruled", () => {
+  const running = send(after(""), {
+    type: "taskReported",
+    taskId: "j-1",
+    at: 1,
+    status: "running",
+  });
+  const deleted = send(running, { type: "deleteRequested", at: 2 });
+  expect(withoutCancellation(deleted)).toBe(deleted);
 });

@@ -3,10 +3,12 @@ import type { JobEvent } from "../model/event.ts";
 import {
   checkState,
   checkTask,
+  copyLiveTask,
   currentTask,
   isTerminalJob,
   type JobState,
   type Task,
+  withTask,
 } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
 import { attemptDeadlineOf } from "../policy/deadlines.ts";
@@ -37,6 +39,19 @@ export function lateSuccess(
   if (isTerminalJob(state.job.status) || desiredStatus === "removed") return undefined;
   const message = `attempt ${lost.restartCount + 1} succeeded after its lease had expired`;
   return { type: "taskReported", taskId: id, at, status: "stopped", exitCode: 0, message };
+}
+
+/**
+ * The state to which a success is applied if it overrules the Job's cancellation: the Job runs its
+ * current attempt again. Any Job that is not cancelled, or is deleted, is returned unchanged.
+ */
+export function withoutCancellation<S extends JobPolicy>(state: JobState<S>): JobState<S> {
+  if (state.job.status !== "cancelled" || state.job.deletedAt !== undefined) return state;
+  const { completedAt: _completedAt, ...job } = state.job;
+  const task = copyLiveTask(currentTask(state));
+  task.actualStatus = "running";
+  task.desiredStatus = "running";
+  return withTask(state, { ...job, status: "running" }, task);
 }
 
 /**

@@ -2,7 +2,7 @@ import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { type ChildrenFacts, decideChildren } from "@mesh/jobs/internal";
 import { jobEvent } from "../model/events.ts";
 import { factsOf } from "../model/job-state.ts";
-import { isBlocked } from "../model/phase.ts";
+import { isBlocked, isReserved } from "../model/phase.ts";
 import {
   byKeyText,
   type JobKey,
@@ -17,7 +17,7 @@ import type { InternalStore } from "../stores/store.ts";
 import type { Notice } from "../stores/waits.ts";
 import { decideBlocked } from "./blocked-jobs.ts";
 import { readJobs } from "./maintenance.ts";
-import { sendEvents } from "./transitions.ts";
+import { loadUnreserved, sendEvents } from "./transitions.ts";
 import { followUnread } from "./unread-messages.ts";
 
 // A notice is a stored request to check a Job, for example after a message or the end of a child. A
@@ -54,8 +54,11 @@ async function followBatch(runtime: Runtime, notices: readonly Notice[]): Promis
   if (open.size > 0) for (const key of await store.saveJobs(wakeUps)) open.delete(keyText(key));
   for (const key of await followUnread(runtime, loaded)) open.add(key);
   let hasMore = wakeUps.length > 0;
+  const reserved: Orphans[] = [];
   for (const [key, parent] of byKeyText(notices.filter(({ cause }) => cause === "ended"))) {
-    const progress = await cancelChildren(runtime, parent, jobs.get(key));
+    const orphans = await listOrphans(store, parent, sparedCalls(jobs.get(key)));
+    if (orphans.areReserved) reserved.push(orphans);
+    const progress = orphans.areReserved ? "more" : await cancelOrphans(runtime, orphans);
     if (progress !== "done") open.add(key);
     hasMore ||= progress === "more";
   }
@@ -70,6 +73,7 @@ async function followBatch(runtime: Runtime, notices: readonly Notice[]): Promis
     const job = jobs.get(keyText(notice));
     if (job && notice.afterId) reportBlocked(runtime, job, notice.afterId);
   }
+  if (reserved.length > 0) await cancelReserved(runtime, reserved);
   return hasMore || dependents.length > 0;
 }
 
@@ -107,19 +111,52 @@ export async function isWaitOver(
   );
 }
 
-/** Cancels a page of the children of a Job that has ended. */
-async function cancelChildren(
+/** A page of the unfinished children of a Job that has ended. */
+interface Orphans {
+  readonly parent: JobKey;
+  /** The result of `sparedCalls` when the page was read. */
+  readonly spared: string;
+  readonly unfinished: readonly JobRecord[];
+  /** Only reserved children are left. A worker may run them while they are stored as pending. */
+  readonly areReserved: boolean;
+}
+
+/** Lists reserved children last, so that a worker cannot reserve more while they are awaited. */
+async function listOrphans(store: InternalStore, parent: JobKey, spared: string): Promise<Orphans> {
+  const page = await store.waits.unfinished(parent, spared, PAGE);
+  const now = store.now();
+  const hasReserved = page.some((child) => isReserved(child, now));
+  const free = hasReserved ? await store.waits.unfinished(parent, spared, PAGE, now) : page;
+  const areReserved = hasReserved && free.length === 0;
+  return { parent, spared, unfinished: areReserved ? page : free, areReserved };
+}
+
+/**
+ * Waits for the reservations of these children to end. Then cancels those that have started, or
+ * whose worker has not responded in time. Any that were released are left to the next pass.
+ */
+async function cancelReserved(runtime: Runtime, pages: readonly Orphans[]): Promise<void> {
+  const keys = pages.flatMap(({ unfinished }) => unfinished);
+  const current = byKeyText(await loadUnreserved(runtime.store, keys));
+  for (const page of pages) {
+    const unfinished = page.unfinished.flatMap((child) => {
+      const record = current.get(keyText(child));
+      return record?.version === child.version ? record : [];
+    });
+    await cancelOrphans(runtime, { ...page, unfinished });
+  }
+}
+
+async function cancelOrphans(
   runtime: Runtime,
-  parent: JobKey,
-  current: JobRecord | undefined,
+  { parent, spared, unfinished }: Orphans,
 ): Promise<"more" | "locked" | "done"> {
   const { store } = runtime;
-  const unfinished = await store.waits.unfinished(parent, sparedCalls(current), PAGE);
   if (unfinished.length === 0) return "done";
   const children = await unlockedOf(store, unfinished);
   if (children.length === 0) return "locked";
   // Read the parent again: a manual retry may have reopened it and these children meanwhile.
-  if (sparedCalls((await store.loadJobs([parent]))[0]) !== sparedCalls(current)) return "more";
+  if (sparedCalls((await store.loadJobs([parent]))[0]) !== spared) return "more";
   const message = `its parent ${parent.id} has ended`;
   const event = { type: "cancelRequested", at: store.now(), message } as const;
   const read = await readJobs(runtime, children, (job) => ({ ...job, version: job.version + 1 }));

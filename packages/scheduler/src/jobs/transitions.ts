@@ -6,11 +6,11 @@ import {
   type TaskEnding,
   type TransitionEvent,
 } from "@mesh/jobs";
-import type { Refusals } from "@mesh/jobs/internal";
+import { type Refusals, withoutCancellation } from "@mesh/jobs/internal";
 import { groupBy } from "../model/collections.ts";
 import { jobEvents, withError } from "../model/events.ts";
-import { factsOf, readJob, taskAt, type WorkState } from "../model/job-state.ts";
-import { isBlocked, isFinished, isLeased } from "../model/phase.ts";
+import { factsOf, isChild, readJob, taskAt, type WorkState } from "../model/job-state.ts";
+import { isBlocked, isFinished, isLeased, isReserved } from "../model/phase.ts";
 import { sleep } from "../model/real-timers.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 import { byKeyText, keyText } from "../model/records.ts";
@@ -49,6 +49,8 @@ export interface PendingEvent {
    * the Job's success is emitted and `event` is not applied.
    */
   readonly completion?: JobWrite | undefined;
+  /** The event is a success for which `isWorkDone` holds. */
+  readonly isDone?: boolean | undefined;
 }
 
 /** A Job after an event. `record` is undefined if the event removed it. */
@@ -280,7 +282,8 @@ async function reload(
       results[index] = { record, state, wasIgnored: true };
       return [];
     }
-    return [{ pending: { ...pending, record, state }, index }];
+    const next = pending.isDone ? stateForSuccess(record) : state;
+    return [{ pending: { ...pending, record, state: next }, index }];
   });
 }
 
@@ -301,7 +304,7 @@ export async function loadUnreserved(
 ): Promise<readonly JobRecord[]> {
   let records = await store.loadJobs(keys, transaction);
   for (const delayMs of RESERVATION_POLLS_MS) {
-    if (records.every(({ reservedUntil = -Infinity }) => reservedUntil <= store.now())) break;
+    if (!records.some((record) => isReserved(record, store.now()))) break;
     await sleep(delayMs);
     records = await store.loadJobs(keys, transaction);
   }
@@ -327,18 +330,41 @@ export type AttemptEnding = TaskEnding & {
   readonly completion?: JobWrite | undefined;
 };
 
+/** An attempt, with the controller of its signal if the handler has read that. */
+interface Attempt {
+  readonly record: JobRecord;
+  readonly controller?: AbortController | undefined;
+}
+
+/**
+ * Whether the handler has returned without seeing an abort. One that saw its signal aborted may
+ * have returned without doing the work.
+ */
+export const isWorkDone = ({ controller }: Attempt, { status }: TaskEnding): boolean =>
+  status === "stopped" && !controller?.signal.aborted;
+
+/**
+ * The state that receives the success of a handler whose work is done. That success overrules the
+ * cancellation of a child, which a retry of its parent would otherwise repeat. No other cancelled
+ * Job runs again, so its cancellation is final.
+ */
+export const stateForSuccess = (record: JobRecord): WorkState =>
+  isChild(record) ? withoutCancellation(readJob(record)) : readJob(record);
+
 /** The end of the current attempt, as an event of its Job. */
 export function endOf(
-  { record }: { readonly record: JobRecord },
+  attempt: Attempt,
   { snoozeUntil: until, snooze, ...given }: AttemptEnding,
   at: Instant,
 ): PendingEvent {
   const { error, result, keepsPlace, refusals, completion, ...ending } = given;
-  const state = readJob(record);
+  const { record } = attempt;
+  const isDone = until === undefined && isWorkDone(attempt, ending);
+  const state = isDone ? stateForSuccess(record) : readJob(record);
   const taskId = currentTask(state).id;
   const event: TransitionEvent =
     until === undefined
       ? { type: "taskReported", taskId, at, ...ending }
       : { type: "taskSnoozed", taskId, at, until, ...snooze };
-  return { record, state, event, error, result, keepsPlace, refusals, completion };
+  return { record, state, event, error, result, keepsPlace, refusals, completion, isDone };
 }

@@ -38,6 +38,10 @@ export const isActive = (job: JobRecord): boolean => job.dueAt !== undefined;
 export const isClaimed = (job: JobRecord): boolean => isActive(job) && !isQueued(job);
 export const isRemote = (job: JobRecord): boolean => isClaimed(job) && !isLeased(job);
 
+/** Whether a worker has prefetched the Job, which may have run although it is stored as queued. */
+export const isReserved = ({ reservedUntil = -Infinity }: JobRecord, now: Instant): boolean =>
+  reservedUntil > now;
+
 /** When a queued Job may start. */
 export const dueAtOf = (job: JobRecord): Instant | undefined =>
   isQueued(job) ? job.dueAt : undefined;

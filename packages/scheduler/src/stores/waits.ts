@@ -76,8 +76,16 @@ export interface WaitStore {
   children(parent: JobKey, call: string, maxBytes: number): Promise<ChildSummaries>;
   /** The `jobs` that have a child, or keep the outcome of a deleted child. */
   withChildren(jobs: readonly JobKey[], transaction: unknown): Promise<readonly JobKey[]>;
-  /** Unfinished children, other than those of calls that begin with `exceptPrefix`. */
-  unfinished(parent: JobKey, exceptPrefix: string, limit: number): Promise<readonly JobRecord[]>;
+  /**
+   * Unfinished children, other than those of calls that begin with `exceptPrefix`, and those that
+   * are still reserved at `unreservedAt`.
+   */
+  unfinished(
+    parent: JobKey,
+    exceptPrefix: string,
+    limit: number,
+    unreservedAt?: Instant,
+  ): Promise<readonly JobRecord[]>;
   /**
    * Reads the stored outcome of a call: the `outcome` entry that `JobDataStore.writeStep` wrote.
    */

@@ -6,13 +6,16 @@ import {
   endOf,
   isSameJob,
   isStartedAnew,
+  isWorkDone,
   type PendingEvent,
   prepareEvent,
   sendEvents,
+  stateForSuccess,
 } from "../jobs/transitions.ts";
 import { isStoreError, StoreError } from "../model/errors.ts";
 import { jobEvent } from "../model/events.ts";
 import { flowOf, readJob, taskAt } from "../model/job-state.ts";
+import { isClaimed } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import { headlineOf, messageOf } from "../model/thrown.ts";
 import { placeOf } from "../model/waits.ts";
@@ -125,14 +128,13 @@ export function noteStored(attempt: Running, sent: Sent | undefined): void {
   if (sent?.wasIgnored === false) attempt.stored = sent.record;
 }
 
-/** Completes the Job if this attempt succeeded after another process had declared it lost. */
+/** Completes the Job if this attempt succeeded after its lease or reservation was ended. */
 export async function reportLate(
   worker: WorkerState,
   attempt: Running,
   ending: AttemptEnding,
 ): Promise<void> {
-  // A handler that saw its signal aborted may have returned without doing the work.
-  if (ending.status !== "stopped" || attempt.controller?.signal.aborted) return;
+  if (!isWorkDone(attempt, ending)) return;
   const { store } = worker.runtime;
   const { id: taskId, restartCount } = currentTask(readJob(attempt.record));
   // Repeats only if yet another attempt started in between, which the retry limit bounds.
@@ -140,8 +142,9 @@ export async function reportLate(
     const [record] = await store.loadJobs([attempt.record]);
     if (record === undefined || !isSameJob(record, attempt.record)) return;
     // Completing the Job would free the slot of a retry that is still running.
-    if (record.status === "running" && (await holdsOthersBack(worker, record))) return;
-    const state = readJob(record);
+    if (isClaimed(record) && record.status !== "failed" && (await holdsOthersBack(worker, record)))
+      return;
+    const state = stateForSuccess(record);
     const isUnrecorded = isStartedAnew(readJob(attempt.record), state);
     const event = lateSuccess(state, { taskId, at: store.now(), isUnrecorded });
     if (event === undefined) {
@@ -157,7 +160,7 @@ export async function reportLate(
       }
       return;
     }
-    const sent = await worker.send({ record, state, event, result: ending.result });
+    const sent = await worker.send({ record, state, event, result: ending.result, isDone: true });
     if (!sent?.wasIgnored) return noteStored(attempt, sent);
   }
 }

@@ -75,8 +75,13 @@ export function sqlWaits(database: SqlDatabase): WaitStore {
       const send = transaction === undefined ? run : database.within(transaction);
       return select<JobKey>(send, sql.withChildren, [keyRows(jobs), DELETED_CHILD]);
     },
-    async unfinished({ namespace, id }, exceptPrefix, limit) {
-      const rows = await run(sql.unfinished, [namespace, id, exceptPrefix, limit]);
+    async unfinished(
+      { namespace, id },
+      exceptPrefix,
+      limit,
+      unreservedAt = Number.MAX_SAFE_INTEGER,
+    ) {
+      const rows = await run(sql.unfinished, [namespace, id, exceptPrefix, limit, unreservedAt]);
       // Keep large children that changed during the read. If all were dropped, the empty list would
       // wrongly mean that no unfinished child is left.
       return readListed(database, rows, { isListed: () => true });
@@ -137,10 +142,14 @@ function waitStatements({ table, rows, seq, indexedBy, among, isUnlocked }: SqlD
           and kind = 'outcome' and substr(name, 1, length($2)) = $2 limit 1)) is not null
       ${INDEX_ORDER}`,
 
-    /** Lists up to $4 unfinished children, except those of calls that begin with $3. */
+    /**
+     * Lists up to $4 unfinished children, except those of calls that begin with $3, and those that
+     * are reserved beyond $5.
+     */
     unfinished: `select ${LISTED_COLUMNS} from ${children}
       where parent_id = $2 and namespace = $1 and status between 'pending' and 'running'
         and substr(parent_call, 1, length($3)) <> $3
+        and coalesce(reserved_until <= $5, true)
       order by status, parent_call
       limit $4
       ${INDEX_ORDER}`,
