@@ -1,7 +1,12 @@
 // Races that a timer or a whole function takes part in.
 import { setTimeout } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
-import { createScheduler, type HandlerContext, RateLimitError } from "../../src/index.ts";
+import {
+  createScheduler,
+  type HandlerContext,
+  PermanentError,
+  RateLimitError,
+} from "../../src/index.ts";
 import { intercept } from "../support/intercept.ts";
 import { memoryStore } from "../support/internal-stores.ts";
 import { EVERY_TRACKING, WATCHED_OR_NOT, schedulerOf as watched } from "../support/one-handler.ts";
@@ -321,3 +326,31 @@ describe.skipIf(isBun).each(WATCHED_OR_NOT)("a handler's first race, %s,", (_, s
     expect([(await run()).status, calls]).toEqual(["succeeded", ["a", "slow", "b"]]);
   });
 });
+
+describe.skipIf(isBun).each(WATCHED_OR_NOT)(
+  "a step that runs while a loser is stopped, %s,",
+  (_, schedulerOf) => {
+    type Body = (step: HandlerContext["step"]) => unknown;
+    it.each<[string, Body, string]>([
+      ["keeps its caught error", () => Promise.reject(new Error("no")), "Error: no"],
+      [
+        "keeps a permanent one",
+        () => Promise.reject(new PermanentError("no")),
+        "PermanentError: no",
+      ],
+      ["gets its nested step's result", (step) => step("inner", () => "yes").catch(String), "yes"],
+    ])("%s", async (_, body, expected) => {
+      let runs = 0;
+      const { run } = await schedulerOf(async ({ step }) => {
+        const loser = async () => [
+          await step("a", () => setTimeout(30)),
+          await step("b", () => {}),
+        ];
+        await Promise.race([loser(), setTimeout(10)]);
+        const card = step("card", () => setTimeout(80, ++runs).then(() => body(step)));
+        return card.catch(String);
+      });
+      expect([(await run()).result, expected === "yes" || runs === 1]).toEqual([expected, true]);
+    });
+  },
+);

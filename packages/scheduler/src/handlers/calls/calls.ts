@@ -2,7 +2,7 @@
 
 import { currentTask } from "@mesh/jobs";
 import type { HandlerContext } from "../../model/handler-context.ts";
-import { isInHandler } from "../../model/handler-frame.ts";
+import { isInHandler, isInStep } from "../../model/handler-frame.ts";
 import { readJob } from "../../model/job-state.ts";
 import { inScope, unseen } from "../../model/neutral-context.ts";
 import type { JobRecord } from "../../model/records.ts";
@@ -113,6 +113,9 @@ export function callsOf(given: Omit<CallState, "outcomes" | "loop" | "phase">): 
   const refuse = (): Promise<never> => {
     markHandled(watcher.graph);
     if (!watcher.graph.isComplete || state.phase === "closed") followUnwinding();
+    // A step that gets this error has no outcome of its own, and any running one may be the caller.
+    for (const [item, awaitsCall] of (isInStep() && loop.interrupted) || [])
+      if (awaitsCall === "no") loop.interrupted?.set(item, "unknown");
     const error = isFatal(outcomes.late?.error) ? outcomes.late?.error : SNOOZE;
     if (++refusals <= MAX_CAUGHT_SNOOZES) return handled(Promise.reject(error));
     handle.endAsSnoozed?.();

@@ -108,11 +108,18 @@ async function perform(
     // A handler that caught the error of a step that has succeeded would take the wrong branch.
     if (isFatal(error) || wasNotStored) fail(state, error);
     const isCutShort = loop.interrupted !== undefined || outcomes.signal?.aborted;
-    const isOwn = item.position === undefined && error !== SNOOZE && !isCutShort;
+    // A step can outlast the handler's suspension. The next run then gets its error.
+    const isForReplay = loop.suspendedFor && loop.interrupted?.get(item) === "no";
+    const isOwn =
+      item.position === undefined &&
+      error !== SNOOZE &&
+      (isForReplay ? !outcomes.signal?.aborted : !isCutShort);
     const position = end(state, item);
     outcomes.hasSnoozed ||= error === SNOOZE;
     const isUnawaited =
-      state.phase === "returned" ? useOf(item.node) === "unused" : state.phase !== "running";
+      state.phase === "returned"
+        ? useOf(item.node) === "unused"
+        : state.phase !== "running" && !isForReplay;
     const joins = [...item.node.users].map(({ into }) => into);
     const hasLost = joins.length > 0 && joins.every((into) => into?.isSettled && isRace(into));
     if (isUnawaited && !hasLost && isPermanentError(error) && !hasGotSuspension(state, item))
