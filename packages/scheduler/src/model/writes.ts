@@ -330,7 +330,7 @@ const withoutOldMessages = (tasks: WorkState["tasks"]): WorkState["tasks"] =>
  */
 export function scheduleWokenBy({ before, next, endsRun }: JobWrite): string | undefined {
   if (!endsRun) return undefined;
-  const isCancelled = next?.status === "cancelled";
+  const isCancelled = before.status === "cancelled" || next?.status === "cancelled";
   return before.scheduleUid ?? (isCancelled ? parentOf(before)?.run?.scheduleUid : undefined);
 }
 
