@@ -33,9 +33,11 @@ export {
   crashIsolationMs,
   freezeSuspicion,
   isLossTimeout,
+  isRetriedIfLost,
   lateSuccess,
   placeInQueue,
   withoutCancellation,
+  withoutLoss,
 } from "./queries/lost-attempts.ts";
 export { budgetOf, isCurrentRound, type Round, roundOf } from "./queries/rounds.ts";
 export { decideStart } from "./queries/start.ts";

@@ -14,7 +14,7 @@ import { count, exitCode, instant, list, name, stringMap, text } from "./fields.
  * The version of these messages that this release's agent understands. Agents refuse unknown
  * fields, so the server sends those of a later version only to a node that has registered with it.
  */
-export const AGENT_PROTOCOL = 7;
+export const AGENT_PROTOCOL = 8;
 
 /** An agent sends a heartbeat at least this often, however long its lease is. */
 export const HEARTBEAT_MS = 7_500;
@@ -116,6 +116,10 @@ export const pollRequestSchema = v.strictObject({
   stopping: v.optional(list(name, 1000)),
   /** The `revision` of the `stepSecrets` that the node got last. */
   secretsRevision: v.optional(name),
+  /** The `nodesVersion` of the last response with `isWhole` that the node has accepted. */
+  nodesVersion: v.optional(instant),
+  /** In a poll without `isCurrent`, the tasks with `isKept` that have not ended. */
+  keptTasks: v.optional(list(name, 10_000)),
 });
 
 const failureReason = v.picklist([
@@ -297,6 +301,8 @@ export const taskAssignmentSchema = v.strictObject({
   standsFor: v.optional(v.strictObject({ firstAt: instant, count })),
   /** The Job's own tolerance, which replaces that of the lease. */
   disconnectToleranceSeconds: v.optional(toleranceSeconds),
+  /** No other node would replace the task, so the agent does not stop it in an outage. */
+  isKept: v.optional(v.boolean()),
   /** Its deadline or starting deadline has passed, so an agent must not begin it. */
   isLate: v.optional(v.boolean()),
   /** A deadline may pass before the next heartbeat is due, so one is wanted now. */
@@ -369,6 +375,11 @@ export const leaseSchema = v.strictObject({
 export const pollAnswerSchema = v.strictObject({
   isWhole: v.boolean(),
   declaration: v.optional(v.unknown()),
+  /**
+   * Changes when a node joins or describes itself anew, which can change a task's `isKept`. After a
+   * change, the agent asks for everything.
+   */
+  nodesVersion: v.optional(instant),
   /**
    * The secrets that the node's declaration names; one without a `value` does not exist. Absent if
    * it names none, or if the node has this revision.

@@ -192,6 +192,8 @@ create table nodes (
   agent_id text,
   second_agent text,
   hold text,
+  described_at bigint,
+  nodes_version bigint,
   primary key (name)
 );
 

@@ -283,7 +283,9 @@ create table mesh_nodes (
   volumes_folder text,
   agent_id text,
   second_agent text,
-  hold text
+  hold text,
+  described_at bigint,
+  nodes_version bigint
 );
 
 create table mesh_open_problems (

@@ -63,6 +63,11 @@ export const MIGRATIONS: readonly Migration[] = [
   ({ of }) => [`alter table ${of("nodes")} add column hold text`],
   // The run of a scheduled container can be cancelled.
   ({ of }) => [`alter table ${of("container_runs")} add column cancel_requested_at bigint`],
+  // An agent keeps a task that none of the nodes known to it could take over.
+  ({ of }) => [
+    `alter table ${of("nodes")} add column described_at bigint`,
+    `alter table ${of("nodes")} add column nodes_version bigint`,
+  ],
 ];
 
 /** Brings the fleet's tables up to date. */

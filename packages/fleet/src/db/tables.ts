@@ -51,6 +51,8 @@ export const NODE: Columns = [
   ["agentId", "agent_id", "text"],
   ["secondAgent", "second_agent", "text"],
   ["hold", "hold", "text"],
+  ["describedAt", "described_at", "bigint"],
+  ["nodesVersion", "nodes_version", "bigint"],
 ];
 
 export const EVENT: Columns = [
@@ -141,4 +143,8 @@ export interface NodeRecord {
   readonly secondAgent?: string | undefined;
   /** A `Hold` as JSON. While it is set, the node gets no declaration. */
   readonly hold?: string | undefined;
+  /** When it joined, or last changed what placement reads of it. */
+  readonly describedAt?: number | undefined;
+  /** The latest `describedAt` of any node that its agent has confirmed. */
+  readonly nodesVersion?: number | undefined;
 }

@@ -9,13 +9,14 @@ import { demandOf, nameOf, specOfRecord } from "../model/job-spec.ts";
 import { originOf } from "../model/job-views.ts";
 import { limitsOf } from "../model/quantities.ts";
 import { earliestDeadline } from "../nodes/deadlines.ts";
+import { keepsTasks, successorsOf } from "../nodes/replacement.ts";
 import { useClaims } from "../resources/claims.ts";
 import { readSecrets } from "../resources/secrets.ts";
 
 /** Builds the assignments for these Jobs. A Job whose secret is missing fails to start. */
 export async function assignmentsOf(
   fleet: Fleet,
-  { name: node }: NodeRecord,
+  { name: node, protocol }: NodeRecord,
   jobs: readonly StoredJob[],
 ): Promise<readonly TaskAssignment[]> {
   const read = await fleet.scheduler.assignments.readStates(jobs);
@@ -26,6 +27,7 @@ export async function assignmentsOf(
       (spec.secrets ?? []).map(({ name }) => ({ namespace, name })),
     ),
   );
+  const successors = keepsTasks({ protocol }) ? await successorsOf(fleet, node, read) : undefined;
   const assignments: TaskAssignment[] = [];
   for (const { record, state, spec } of wanted) {
     // A task that runs needs nothing more, and its agent would stop it if it were not listed.
@@ -51,6 +53,7 @@ export async function assignmentsOf(
     assignments.push({
       ...identityOf(record, state),
       disconnectToleranceSeconds: spec.disconnectToleranceSeconds,
+      ...(successors && successors.get(record) !== "otherNode" && { isKept: true }),
       ...(isLate && { isLate }),
       ...(isDeadlineNear && { isDeadlineNear }),
       work: containerOf(record, spec, { secrets, variables, existingClaims: existing }),

@@ -4,7 +4,8 @@ import { refusal } from "../errors/api-error.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { requireOwnAgent } from "../nodes/agents.ts";
 import { compareWithAgent } from "../nodes/modules.ts";
-import { declarationOf, requireNode, takesTasks } from "../nodes/registry.ts";
+import { declarationOf, requireNode, takesTasks, updateNode } from "../nodes/registry.ts";
+import { keepsTasks, knownNodes, resumeLostTasks } from "../nodes/replacement.ts";
 import { stepSecretsOf } from "../nodes/step-secrets.ts";
 import { assignmentsOf } from "./assignments.ts";
 
@@ -28,7 +29,10 @@ export async function handlePoll(
   poller: Poller,
 ): Promise<PollAnswer> {
   const node = await checkedNode(fleet, request);
+  const { nodesVersion = node.nodesVersion } = request;
+  if (nodesVersion !== node.nodesVersion) await updateNode(fleet, node.name, { nodesVersion });
   if (!request.isCurrent) {
+    await resumeLostTasks(fleet, node.name, request.keptTasks ?? []);
     await fleet.polls.assignNow(node);
     return fullResponse(fleet, node, request);
   }
@@ -58,6 +62,8 @@ async function fullResponse(
   node: NodeRecord,
   { generation }: PollRequest,
 ): Promise<PollAnswer> {
+  // The version is read first, so that the tasks reflect every node that it stands for.
+  const nodesVersion = keepsTasks(node) ? (await knownNodes(fleet)).version : undefined;
   const placed = await fleet.scheduler.assignments.list(node.name);
   const inOrder = [...placed].sort((a, b) => a.createdAt - b.createdAt || (a.id < b.id ? -1 : 1));
   const tasks = await assignmentsOf(fleet, node, inOrder);
@@ -65,6 +71,7 @@ async function fullResponse(
   const stepSecrets = await stepSecretsOf(fleet, node);
   return {
     isWhole: true,
+    nodesVersion,
     ...(stepSecrets && { stepSecrets }),
     ...(isNew ? { declaration: declarationOf(node) } : {}),
     tasks: [...tasks],
@@ -106,10 +113,15 @@ async function waitForChanges(
       seconds: POLL_SECONDS,
       async read() {
         const now = known ?? (await requireOwnAgent(fleet, request));
+        const isFirst = known !== undefined;
         known = undefined;
         // Placement uses the node's state at the start of the poll, so a change ends the poll.
         const isSame = takesTasks(now) === takesTasks(node) && now.offers === node.offers;
         if (!isSame) isOver.abort();
+        const isWatching = !isFirst && request.nodesVersion !== undefined;
+        const nodesVersion = isWatching ? (await knownNodes(fleet)).version : request.nodesVersion;
+        if (nodesVersion !== request.nodesVersion)
+          return { isWhole: false, nodesVersion, tasks: [] };
         return changesFor(fleet, now, request);
       },
       signal: AbortSignal.any([gone, isOver.signal]),

@@ -25,6 +25,7 @@ import { jobEvent } from "../model/job-views.ts";
 import { requireOwnAgent } from "../nodes/agents.ts";
 import { deadlinesUntil } from "../nodes/deadlines.ts";
 import { nodeEvent } from "../nodes/registry.ts";
+import { resumeLostTasks } from "../nodes/replacement.ts";
 import { noteClaimData } from "../resources/claims.ts";
 
 type TaskReport = Extract<Report, { kind: "task" }>;
@@ -46,7 +47,7 @@ export async function acceptReports(fleet: Fleet, request: ReportsRequest): Prom
   return { acknowledged: reports.map(({ id }) => id) };
 }
 
-/** How often a Job is read again if it was renamed after the previous read. */
+/** How often a Job is read again if it was renamed or resumed after the previous read. */
 const TRIES = 3;
 
 async function acceptTaskReports(
@@ -65,13 +66,20 @@ async function acceptTaskReports(
     }
     const all = wanted.flatMap(({ deadlines, transition }) => [...deadlines, transition]);
     const sent = await fleet.scheduler.jobs.transition(all);
-    left = wanted.flatMap(({ report, transition }) => {
+    const ignored = new Set<string>();
+    const missed = wanted.flatMap(({ report, transition }) => {
       const done = sent[all.indexOf(transition)];
       updateCache(fleet, transition.record, done?.record);
       if (done === undefined) return [report];
+      if (done.wasIgnored && done.state.job.status === "failed") ignored.add(report.taskId);
       emitStopped(fleet, node, transition, done);
       return [];
     });
+    // The server may have given up a task that its agent did not stop.
+    for (const { taskId, report } of left)
+      if (report.status === "failed" && report.reason === "nodeLost") ignored.delete(taskId);
+    const resumed = await resumeLostTasks(fleet, node, [...ignored]);
+    left = left.filter((report) => missed.includes(report) || resumed.includes(report.taskId));
   }
   // A task that has ended frees room for the Jobs that wait, on whichever server its node polls.
   if (reports.some(({ report }) => isTerminalTask(report.status))) {

@@ -1,3 +1,4 @@
+import type { NodeState } from "@mesh/placement";
 import type { HealthView, ReceiverResult } from "@mesh/protocol";
 import type { ControlPlane, StoredJob } from "@mesh/scheduler/control-plane";
 import type { Database, NodeRecord, Table } from "../db/tables.ts";
@@ -20,6 +21,8 @@ export interface Fleet {
   readonly namespaces: Set<string>;
   /** A cache, by key, of the Jobs that this server has just placed, whose reports are expected. */
   readonly placed: Map<string, StoredJob>;
+  /** A cache of what each node could run. */
+  knownNodes?: KnownNodes;
   /** This server's receivers, by the key of their queue and the label that users see. */
   readonly receivers: readonly Readonly<Record<"name" | "label", string>>[];
   /** Sends a test notification to every receiver, and returns their results. */
@@ -29,6 +32,12 @@ export interface Fleet {
   /** Starts the controllers. */
   start(): void;
   stop(): Promise<void>;
+}
+
+export interface KnownNodes {
+  /** The latest `describedAt`. */
+  readonly version: number;
+  readonly nodes: readonly { readonly state: NodeState; readonly describedAt: number }[];
 }
 
 /** Measures for how long each node has been silent, and acts on it. */

@@ -1,9 +1,11 @@
 import { HEARTBEAT_MS, type RegisterRequest } from "@mesh/protocol";
+import type { StoredJob } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
 import { refusal } from "../errors/api-error.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, taskIdOf } from "../model/job-ids.ts";
+import { abandonTasks, isPastTolerance } from "./leases.ts";
 import { isOutdated, outdatedAgent } from "./outdated-agents.ts";
 import { nodeEvent, requireNode, updateNode } from "./registry.ts";
 
@@ -42,7 +44,9 @@ export async function admitAgent(
   address: string | undefined,
 ): Promise<void> {
   if (node.agentId === request.agentId) return;
-  if ((await canTakeOver(fleet, node, request)) && (await takeOver(fleet, node, request))) return;
+  if ((await canTakeOver(fleet, node, request)) && (await takeOver(fleet, node, request))) {
+    return abandonTasks(fleet, await unknownTasks(fleet, node, request));
+  }
   await recordRefusal(fleet, node, { id: request.agentId, address });
   const help =
     "if this machine is a clone, give it a node name, a token and a data folder of its own; " +
@@ -69,9 +73,10 @@ export function secondAgentOf(
 async function canTakeOver(
   fleet: Fleet,
   node: NodeRecord,
-  { agentId, startedTasks }: RegisterRequest,
+  request: RegisterRequest,
 ): Promise<boolean> {
   const { scheduler } = fleet;
+  const { agentId } = request;
   const stored = storedSecondAgent(node);
   const refused = stored?.id === agentId ? stored : undefined;
   if (refused !== undefined && ranAtOnce(node, refused)) {
@@ -81,9 +86,7 @@ async function canTakeOver(
   // be told from an upgraded clone.
   const isUpgrade = node.agentId === undefined;
   if (!isUpgrade && !isSilent(node, refused, scheduler.now())) return false;
-  if (startedTasks === undefined) return true;
-  const known = new Set(startedTasks);
-  return (await startedTaskIds(fleet, node)).every((taskId) => known.has(taskId));
+  return (await unknownTasks(fleet, node, request)).every((job) => isPastTolerance(node, job));
 }
 
 /** Whether the node's agent has missed two heartbeats, and not because the server was away. */
@@ -95,11 +98,19 @@ function isSilent(node: NodeRecord, refused: SecondAgent | undefined, now: numbe
   return now - node.seenAt >= silenceMs && refusedMs >= silenceMs / 3;
 }
 
-async function startedTaskIds({ scheduler }: Fleet, node: NodeRecord): Promise<readonly string[]> {
+/** The Jobs whose task has started on the node, and is not in the registering agent's journal. */
+async function unknownTasks(
+  { scheduler }: Fleet,
+  node: NodeRecord,
+  { startedTasks }: RegisterRequest,
+): Promise<readonly StoredJob[]> {
+  if (startedTasks === undefined) return [];
+  const known = new Set(startedTasks);
   const jobs = await scheduler.assignments.list(node.name);
   return (await scheduler.assignments.readStates(jobs)).flatMap(({ record, state }) => {
     const task = state.tasks.at(-1);
-    return task?.startedAt === undefined ? [] : [taskIdOf(record, jobIdOf(record), task.id)];
+    if (task?.startedAt === undefined) return [];
+    return known.has(taskIdOf(record, jobIdOf(record), task.id)) ? [] : [record];
   });
 }
 

@@ -11,7 +11,7 @@ import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, taskIdOf } from "../model/job-ids.ts";
 import { specOfRecord } from "../model/job-spec.ts";
 
-type AssignedJob = Omit<JobTransition, "event">;
+export type AssignedJob = Omit<JobTransition, "event">;
 
 /** Applies retention, and the deadlines of Jobs that wait for a node. */
 export function maintainJobs({ scheduler }: Fleet): Promise<Instant | undefined> {

@@ -1,8 +1,11 @@
-import type { JobTransition } from "@mesh/scheduler/control-plane";
+import { currentTask } from "@mesh/jobs";
+import type { JobTransition, StoredJob } from "@mesh/scheduler/control-plane";
+import type { NodeRecord } from "../db/tables.ts";
 import type { Fleet, Leases } from "../model/fleet.ts";
 import { specOfRecord } from "../model/job-spec.ts";
-import { deadlinesUntil } from "./deadlines.ts";
+import { type AssignedJob, deadlinesUntil } from "./deadlines.ts";
 import { nodeEvent } from "./registry.ts";
+import { keepsTasks, successorsOf } from "./replacement.ts";
 
 interface WatchedNode {
   readonly name: string;
@@ -12,6 +15,8 @@ interface WatchedNode {
   /** What its last heartbeat was granted. The agent uses that, whatever is configured here. */
   readonly leaseMs: number | null;
   readonly toleranceMs: number | null;
+  readonly protocol: number;
+  readonly nodesVersion: number | null;
 }
 
 interface Silence {
@@ -84,7 +89,8 @@ export function createLeases(fleet: Fleet, elapsed: () => number, onNewNode: () 
 /** All nodes, except lost ones without tasks. */
 async function watchedNodes({ database, scheduler }: Fleet): Promise<readonly WatchedNode[]> {
   const text = `select name, seen_at as "seenAt", silent_ms as "silentMs", lease_ms as "leaseMs",
-      tolerance_ms as "toleranceMs", is_lost and not is_ready as "isLost"
+      tolerance_ms as "toleranceMs", protocol, nodes_version as "nodesVersion",
+      is_lost and not is_ready as "isLost"
     from ${database.table("nodes")}`;
   const rows = await database.run(text, []);
   const busy = await scheduler.assignments.busyWorkers(rows.map(({ name }) => name as string));
@@ -123,7 +129,7 @@ async function applySilence(fleet: Fleet, node: WatchedNode, silentMs: number): 
     const text = "is unreachable: it gets no new tasks, and its current tasks are not retried yet";
     if (!isLost) feed.emit(nodeEvent(name, "node.unreachable", text));
   }
-  const nextTaskMs = await failExpiredTasks(fleet, name, { silentMs, toleranceMs });
+  const nextTaskMs = await failExpiredTasks(fleet, node, { silentMs, toleranceMs });
   if (isLost && (await update("is_lost = true", "not is_lost"))) {
     const text = `is lost: no heartbeat for ${toleranceMs / 1000} s`;
     feed.emit(nodeEvent(name, "node.lost", text));
@@ -131,30 +137,58 @@ async function applySilence(fleet: Fleet, node: WatchedNode, silentMs: number): 
   return Math.min(nextTaskMs, isLost ? Infinity : toleranceMs - silentMs);
 }
 
-/** Fails the node's tasks whose tolerance is used up. Returns the time left for the next one. */
+/**
+ * Fails the node's tasks whose tolerance is used up, except those whose successor would have to
+ * wait for this node anyway. Returns the time left for the next one.
+ */
 async function failExpiredTasks(
-  { scheduler }: Fleet,
-  node: string,
+  fleet: Fleet,
+  node: WatchedNode,
   { silentMs, toleranceMs }: { readonly silentMs: number; readonly toleranceMs: number },
 ): Promise<number> {
+  const { scheduler } = fleet;
   const at = scheduler.now();
-  const placed = await scheduler.assignments.readStates(await scheduler.assignments.list(node));
-  const lost: JobTransition[] = [];
-  let nextMs = Infinity;
-  for (const { record, state } of placed) {
-    const { disconnectToleranceSeconds: ownSeconds } = specOfRecord(record);
-    const leftMs = (ownSeconds === undefined ? toleranceMs : ownSeconds * 1000) - silentMs;
-    const taskId = state.tasks.at(-1)?.id as string;
-    const event = {
-      type: "taskReported",
-      taskId,
-      at,
-      status: "failed",
-      reason: "nodeLost",
-    } as const;
-    if (leftMs > 0) nextMs = Math.min(nextMs, leftMs);
-    else lost.push(...deadlinesUntil({ record, state }, at), { record, state, event });
-  }
-  await scheduler.jobs.transition(lost);
-  return nextMs;
+  const placed = await scheduler.assignments.readStates(
+    await scheduler.assignments.list(node.name),
+  );
+  const leftMsOf = ({ record }: AssignedJob): number => toleranceOf(record, toleranceMs) - silentMs;
+  const expired = placed.filter((job) => leftMsOf(job) <= 0);
+  const asked = keepsTasks(node) ? expired : [];
+  const successors = await successorsOf(fleet, node.name, asked, node.nodesVersion ?? 0);
+  await scheduler.jobs.transition(
+    expired.flatMap((job) => {
+      const successor = successors.get(job.record);
+      if (successor === "sameNode") return deadlinesUntil(job, at);
+      return lossOf(job, at, successor === "none" ? MAY_GO_ON : undefined);
+    }),
+  );
+  return Math.min(...placed.map(leftMsOf).filter((ms) => ms > 0));
+}
+
+const MAY_GO_ON =
+  "if the node is only cut off, the attempt goes on there, and the Job resumes when the node is back";
+
+/** The Job's own tolerance, or else the node's, in milliseconds. */
+function toleranceOf(job: StoredJob, nodeMs: number): number {
+  const { disconnectToleranceSeconds: ownSeconds } = specOfRecord(job);
+  return ownSeconds === undefined ? nodeMs : ownSeconds * 1000;
+}
+
+/** Whether the node has been silent for the whole tolerance of the Job's task. */
+export const isPastTolerance = (node: NodeRecord, job: StoredJob): boolean =>
+  !node.isReady && node.silentMs >= toleranceOf(job, node.toleranceMs ?? 0);
+
+/** Fails the node's tasks at once, because its machine or its agent's journal is gone. */
+export async function abandonTasks(
+  { scheduler }: Fleet,
+  jobs: readonly StoredJob[],
+): Promise<void> {
+  const placed = await scheduler.assignments.readStates(jobs);
+  await scheduler.jobs.transition(placed.flatMap((job) => lossOf(job, scheduler.now())));
+}
+
+function lossOf(job: AssignedJob, at: number, message?: string): readonly JobTransition[] {
+  const report = { status: "failed", reason: "nodeLost", message } as const;
+  const event = { type: "taskReported", taskId: currentTask(job.state).id, at, ...report } as const;
+  return [...deadlinesUntil(job, at), { ...job, event }];
 }

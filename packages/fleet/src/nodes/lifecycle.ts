@@ -11,6 +11,7 @@ import { exchangeDeletions } from "../resources/claims.ts";
 import { admitAgent, requireOwnAgent } from "./agents.ts";
 import { cancelledRuns } from "./cancel-run.ts";
 import { applyDeadlines } from "./deadlines.ts";
+import { abandonTasks, isPastTolerance } from "./leases.ts";
 import { addWithheldSteps, declarationFor } from "./modules.ts";
 import { abandonOrphanedRuns, openRunsOf } from "./open-runs.ts";
 import { isOutdated, OUTDATED_REASON, outdatedAgent } from "./outdated-agents.ts";
@@ -18,6 +19,8 @@ import { findNode, nodeEvent, updateNode } from "./registry.ts";
 import { revoking } from "./tokens.ts";
 
 // Registration, heartbeats and removal of nodes.
+
+const PLACEMENT_FIELDS = ["labels", "engine", "cpuMillicores", "memoryBytes", "offers"] as const;
 
 /** Registers a new or returning node. It is idempotent. */
 export async function registerNode(
@@ -45,6 +48,8 @@ export async function registerNode(
     volumesFolder: request.volumesFolder,
     ...renewal(fleet.settings, seenAt),
   };
+  const isChanged = PLACEMENT_FIELDS.some((field) => known?.[field] !== described[field]);
+  if (isChanged) Object.assign(described, { describedAt: seenAt });
   if (known === undefined) {
     const declaration = JSON.stringify(await declarationFor(fleet, name, 1));
     const node = { ...described, name, isCordoned: false, generation: 1, declaration };
@@ -58,8 +63,9 @@ export async function registerNode(
     if (isOutdated(known.protocol)) await addWithheldSteps(fleet, name);
     await updateNode(fleet, name, described);
   }
-  // A poll of the node's previous agent must not get Jobs for what is no longer offered.
-  if (known !== undefined && known.offers !== described.offers) await database.notify("changes");
+  // A poll of the node's previous agent must not get Jobs for what is no longer offered, and other
+  // agents must learn that this node can take over their tasks.
+  if (isChanged) await database.notify("changes");
   leases.seen(name, seenAt);
   if (!known?.isReady) {
     const how = known === undefined ? "joins" : "is back";
@@ -164,7 +170,13 @@ function statusEvents(node: string, before: string | undefined, status: NodeStat
 
 /** Removes a node whose lease has ended, with everything that belongs to it. */
 export async function removeNode(fleet: Fleet, name: string): Promise<void> {
-  const { database, feed } = fleet;
+  const { database, feed, scheduler } = fleet;
+  const node = await findNode(fleet, name);
+  const placed = node ? await scheduler.assignments.list(name) : [];
+  await abandonTasks(
+    fleet,
+    placed.filter((job) => node && isPastTolerance(node, job)),
+  );
   const [nodes, tokens] = [database.table("nodes"), database.table("tokens")];
   await database.transact(async (run) => {
     const removed = await run(
@@ -176,7 +188,7 @@ export async function removeNode(fleet: Fleet, name: string): Promise<void> {
       const help = `move its work to other nodes with mesh drain ${name}, then stop its agent`;
       throw refusal(409, "node.ready", `the agent of node ${name} is still connected`, help);
     }
-    const jobId = (await fleet.scheduler.assignments.busyWorkers([name], run)).get(name);
+    const jobId = (await scheduler.assignments.busyWorkers([name], run)).get(name);
     if (jobId !== undefined) {
       const help = "try again when the disconnect tolerance of its tasks has passed";
       throw refusal(409, "node.has-tasks", `node ${name} may still run ${jobId}`, help);

@@ -31,7 +31,7 @@ export interface ServerConfig {
   readonly nodeTokens?: Readonly<Record<string, string>> | undefined;
   /** How long a node may be silent before it gets no new tasks; 30 if absent. */
   readonly leaseSeconds?: number | undefined;
-  /** How long before its tasks are lost. If absent, `leaseSeconds` if that is set, or else 300. */
+  /** How long before its tasks are lost. If absent, 300, or a longer `leaseSeconds`. */
   readonly disconnectToleranceSeconds?: number | undefined;
   /** How many days finished Jobs (7), the ledger (90) and evidence (30) are kept. */
   readonly keepDays?: SchedulerOptions["keepDays"];
@@ -153,7 +153,7 @@ export function checkConfig({ now, ...config }: ServerConfig) {
     );
   }
   checkTokens(checked);
-  const { disconnectToleranceSeconds = config.leaseSeconds ?? 300 } = checked;
+  const { disconnectToleranceSeconds = Math.max(300, checked.leaseSeconds ?? 0) } = checked;
   const { leaseSeconds = Math.min(30, disconnectToleranceSeconds) } = checked;
   if (disconnectToleranceSeconds < leaseSeconds) {
     const text = `disconnectToleranceSeconds is shorter than the lease of ${leaseSeconds} seconds`;

@@ -1,5 +1,13 @@
 import { describe, expect, it } from "vitest";
-import { type Bench, IMAGE, MINUTE, refusalOf, SECOND, withHost } from "../support/harness.ts";
+import {
+  type Bench,
+  hostOf,
+  IMAGE,
+  MINUTE,
+  refusalOf,
+  SECOND,
+  withHost,
+} from "../support/harness.ts";
 
 /** Changes a stored row by hand, as a faulty tool or a newer version might have left it. */
 async function spoil({ database }: Bench, name: string): Promise<void> {
@@ -48,6 +56,7 @@ describe("one bad row stops no other Job (D1)", () => {
   it("reports, lost nodes and deadlines go on", async () => {
     const bench = await withHost();
     const { mesh, host, settle } = bench;
+    await hostOf(bench, "b").join();
     const more = { activeDeadlineSeconds: 60, backoffLimit: 1 };
     await mesh.createJob("default", job("bad", more));
     await mesh.createJob("default", job("good", more));

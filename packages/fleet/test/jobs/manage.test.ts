@@ -223,6 +223,7 @@ describe("reports and retries (J3, J4)", () => {
     await host.report(taskId, { status: "running", containerId: "c1" });
     // Node a is lost; node b is there for the second attempt.
     const other = hostOf(bench, "b");
+    await other.join();
     await bench.advance(31 * SECOND);
     const lost = await mesh.job("default", "atlas-report");
     const [t1, t2] = lost.state.tasks;

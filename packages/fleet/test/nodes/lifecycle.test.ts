@@ -24,6 +24,7 @@ describe("leases (S4)", () => {
   it("a node that is silent past its lease is lost, and its tasks are tried elsewhere", async () => {
     const bench = await withHost();
     const { mesh, host } = bench;
+    await hostOf(bench, "b").join();
     await mesh.createJob("default", { kind: "Job", name: "x", image: IMAGE, backoffLimit: 1 });
     await bench.settle();
     const [task] = await host.tasks();
@@ -49,6 +50,7 @@ describe("leases (S4)", () => {
   it("leases are checked before schedules: a dead run does not skip what is to be caught up", async () => {
     const file = join(temporaryFolder(), "state.db");
     const first = await withHost({ file });
+    await hostOf(first, "b").join();
     await first.mesh.createCronJob("default", {
       ...minutely,
       concurrencyPolicy: "Skip",

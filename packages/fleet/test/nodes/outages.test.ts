@@ -140,7 +140,7 @@ const configOf = (given: object) => checkConfig({ dataDir: "x", dev: true, ...gi
 
 it.each([
   [{}, 30, 300],
-  [{ leaseSeconds: 30 }, 30, 30],
+  [{ leaseSeconds: 10 }, 10, 300],
   [{ leaseSeconds: 600 }, 600, 600],
   [{ disconnectToleranceSeconds: 10 }, 10, 10],
   [{ leaseSeconds: 5, disconnectToleranceSeconds: 60 }, 5, 60],

@@ -110,7 +110,8 @@ export function releasedDataContract(
       await upgrade(bench, "manual");
     }
     const sorted = (tasks: typeof assignments) => sortBy(tasks, ({ taskId }) => taskId);
-    expect(sorted(await bench.host.tasks())).toEqual(sorted(assignments));
+    const tasks = (await bench.host.tasks()).map(({ isKept: _, ...task }) => task);
+    expect(sorted(tasks)).toEqual(sorted(assignments));
   });
 
   it("finishes every waiting Job, and a new run of every schedule, on current nodes", async () => {

@@ -59,6 +59,8 @@ export interface TaskRecord {
   readonly stop?: StopRecord;
   /** The Job's own tolerance, which replaces the server's. */
   readonly disconnectToleranceSeconds?: number | undefined;
+  /** No other node would replace the task, so it goes on without a lease. */
+  readonly isKept?: boolean | undefined;
   /** The report of its end; the container stays until the server has acknowledged it. */
   readonly endReportId?: string;
   readonly endAcknowledged?: true;

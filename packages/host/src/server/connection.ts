@@ -4,6 +4,7 @@ import {
   isApiError,
   isLinkError,
   type Lease,
+  type PollRequest,
 } from "@mesh/protocol";
 import { messageOf } from "../engine/errors.ts";
 import type { Grant } from "../journal/journal.ts";
@@ -86,6 +87,8 @@ interface Session {
    * or if a later response was lost.
    */
   wholeAt: number | undefined;
+  /** The `nodesVersion` of that response. */
+  nodesVersion?: number | undefined;
   registered: boolean;
   /** The elapsed time at which the next heartbeat is due. */
   beatDueAt?: number | undefined;
@@ -161,7 +164,8 @@ async function poll(context: LinkContext, session: Session): Promise<void> {
       node: registration.node,
       agentId: registration.agentId,
       generation: generation(),
-      ...(isCurrent ? { isCurrent } : { modules: context.modules() }),
+      ...(isCurrent ? { isCurrent } : { modules: context.modules(), ...keptTasksOf(context) }),
+      nodesVersion: session.nodesVersion,
       stopping: stopping().slice(0, MOST_STOPPING),
       ...(secretsRevision === undefined ? {} : { secretsRevision }),
     },
@@ -169,9 +173,18 @@ async function poll(context: LinkContext, session: Session): Promise<void> {
   );
   if (signal.aborted) return;
   if (!onPoll(response)) return pause(clock, NOT_TAKEN_MS, signal);
-  session.wholeAt = response.isWhole ? askedAt : wholeAt;
+  const { isWhole, nodesVersion = session.nodesVersion } = response;
+  if (isWhole) Object.assign(session, { wholeAt: askedAt, nodesVersion });
+  else if (nodesVersion === session.nodesVersion) session.wholeAt = wholeAt;
   session.quickPolls = clock.elapsed() - askedAt < QUICK_MS ? session.quickPolls + 1 : 0;
   if (session.quickPolls > MAX_QUICK_POLLS) await pause(clock, SLOW_DOWN_MS, signal);
+}
+
+/** The tasks that go on in an outage, which the server may have given up meanwhile. */
+function keptTasksOf({ journal }: LinkContext): Pick<PollRequest, "keptTasks"> {
+  const kept = journal.tasks().filter(({ isKept, phase }) => isKept && phase !== "ended");
+  const keptTasks = kept.slice(0, MOST_TASKS).map(({ taskId }) => taskId);
+  return keptTasks.length === 0 ? {} : { keptTasks };
 }
 
 /** Throws for a lease that would never end, or never let work begin. */

@@ -2,7 +2,7 @@ import type { Grant, Journal, TaskRecord } from "../journal/journal.ts";
 import type { Clock } from "../runtime/clock.ts";
 import type { HostSettings } from "../runtime/settings.ts";
 
-/** Stops the containers of tasks before the server gives their work to another node. */
+/** Stops the containers of tasks before the server gives their work to another node, if it can. */
 export interface LeaseGuard {
   /** The server has acknowledged a heartbeat. */
   granted(grant: Grant): void;
@@ -49,7 +49,7 @@ export function createLeaseGuard(context: {
     const now = clock.elapsed();
     if (now < leaseEnd()) return checkAt(leaseEnd());
     // No task starts without a lease, so these are all until the next grant.
-    const tasks = journal.tasks().filter(({ phase }) => phase !== "ended");
+    const tasks = journal.tasks().filter(({ phase, isKept }) => phase !== "ended" && !isKept);
     checkAt(Math.min(...tasks.map(deadlineOf).filter((at) => at > now)));
     const expired = tasks.filter((task) => deadlineOf(task) <= now).map(({ taskId }) => taskId);
     await onExpiry(expired, graceOf(lease?.grant));

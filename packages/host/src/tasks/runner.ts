@@ -77,7 +77,7 @@ export function createTasks(context: TasksContext): Tasks {
   };
   /** Returns whether the task has begun, now or before. */
   const start = (assignment: TaskAssignment): boolean => {
-    const { taskId, disconnectToleranceSeconds } = assignment;
+    const { taskId, disconnectToleranceSeconds, isKept } = assignment;
     noteTolerance(journal, assignment);
     if (assignment.isDeadlineNear) context.onNearDeadline();
     if (!isFresh(taskId)) return true;
@@ -87,7 +87,7 @@ export function createTasks(context: TasksContext): Tasks {
       recordEnd(context, { taskId, phase: "starting" }, taskReportOf(late));
       return true;
     }
-    journal.putTask({ taskId, phase: "starting", disconnectToleranceSeconds });
+    journal.putTask({ taskId, phase: "starting", disconnectToleranceSeconds, isKept });
     const specOf: Work["container"] = (signal) => {
       context.log.info({ taskId, job: assignment.jobName }, "task");
       return taskSpec(context, assignment, signal);
@@ -151,15 +151,13 @@ export function createTasks(context: TasksContext): Tasks {
   };
 }
 
-/** A task that an older agent started has no tolerance in the journal. */
-function noteTolerance(
-  journal: Journal,
-  { taskId, disconnectToleranceSeconds }: TaskAssignment,
-): void {
+/** Stores what a known task must do in an outage, which the server can change. */
+function noteTolerance(journal: Journal, assignment: TaskAssignment): void {
+  const { taskId, disconnectToleranceSeconds, isKept } = assignment;
   const stored = journal.task(taskId);
-  if (stored === undefined || stored.disconnectToleranceSeconds === disconnectToleranceSeconds)
-    return;
-  journal.putTask({ ...stored, disconnectToleranceSeconds });
+  if (stored === undefined) return;
+  if (stored.disconnectToleranceSeconds !== disconnectToleranceSeconds || stored.isKept !== isKept)
+    journal.putTask({ ...stored, disconnectToleranceSeconds, isKept });
 }
 
 /** The tasks that have not ended. */

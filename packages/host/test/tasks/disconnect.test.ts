@@ -3,13 +3,17 @@ import { assignment, reportsOf } from "../support/assignments.ts";
 import type { Behaviour } from "../support/simulated-engine.ts";
 import { createWorld } from "../support/world.ts";
 
-async function cutOff(behaviour: Behaviour, tolerances: readonly (number | undefined)[]) {
+async function cutOff(
+  behaviour: Behaviour,
+  tolerances: readonly (number | undefined)[],
+  fields = {},
+) {
   const lease = { leaseSeconds: 30, disconnectToleranceSeconds: 300 };
   const world = createWorld({ now: "09:00:00", behave: () => behaviour, ...lease });
   await world.start();
   world.server.setTasks(
     tolerances.map((disconnectToleranceSeconds, i) =>
-      assignment({ taskId: `t${i + 1}`, disconnectToleranceSeconds }),
+      assignment({ taskId: `t${i + 1}`, disconnectToleranceSeconds, ...fields }),
     ),
   );
   await world.until("09:00:10");
@@ -42,6 +46,28 @@ it.each([false, true])(
 
 it("a running task takes the tolerance that the server sends later (S4)", async () => {
   const world = await cutOff({ ignoresStop: true }, [undefined]);
+  world.server.setTasks([assignment({ disconnectToleranceSeconds: 60 })]);
+  world.server.cut(false);
+  await world.until("09:02:00");
+  world.server.cut(true);
+  await world.until("09:03:00");
+  expect(world.engine.stretches[0]?.endedAt).toBeDefined();
+});
+
+it.each([false, true])("a kept task outlasts any outage (S4); restarted: %s", async (restarts) => {
+  const world = await cutOff({ afterMs: 3_600_000, exitCode: 0 }, [60], { isKept: true });
+  if (restarts) {
+    world.kill();
+    await world.start();
+  }
+  await world.until("09:30:00");
+  world.server.cut(false);
+  await world.until("10:00:30");
+  expect(reportsOf(world).at(-1)).toEqual({ status: "stopped", exitCode: 0 });
+});
+
+it("a task is no longer kept once the server says so (S4)", async () => {
+  const world = await cutOff({ ignoresStop: true }, [60], { isKept: true });
   world.server.setTasks([assignment({ disconnectToleranceSeconds: 60 })]);
   world.server.cut(false);
   await world.until("09:02:00");

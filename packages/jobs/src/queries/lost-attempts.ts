@@ -1,10 +1,12 @@
 import { checkObject, checkString, checkTime, type Instant } from "@mesh/input";
+import { advanced, type Transition } from "../lifecycle/outcome.ts";
 import type { JobEvent } from "../model/event.ts";
 import {
   checkState,
   checkTask,
   copyLiveTask,
   currentTask,
+  type FailureReason,
   isTerminalJob,
   type JobState,
   type Task,
@@ -52,6 +54,36 @@ export function withoutCancellation<S extends JobPolicy>(state: JobState<S>): Jo
   task.actualStatus = "running";
   task.desiredStatus = "running";
   return withTask(state, { ...job, status: "running" }, task);
+}
+
+/** Whether a retry may follow if the current attempt is declared lost at `at` or later. */
+export function isRetriedIfLost({ job }: JobState<JobPolicy>, at: Instant): boolean {
+  const isRetried = (failureReason: FailureReason): boolean =>
+    decideRetry(job, { exitCode: 1, failureReason }, at).retry !== false;
+  // An attempt that is lost after its deadline fails for that reason.
+  const mayTimeOut = job.spec.attemptDeadlineSeconds !== undefined;
+  const isFollowed = isRetried("nodeLost") || (mayTimeOut && isRetried("deadlineExceeded"));
+  return isFollowed && !isTerminalJob(job.status);
+}
+
+/**
+ * Undoes the failure of a Job whose last attempt was declared lost, and went on after all. The Job
+ * is as it was before the loss. `undefined` if the Job has ended in another way, or is deleted.
+ */
+export function withoutLoss<S extends JobPolicy>(state: JobState<S>): Transition<S> | undefined {
+  const { reason: _reason, completedAt: _completedAt, lastExitCode: _code, ...job } = state.job;
+  const lost = currentTask(state);
+  const mayResume = job.status === "failed" && job.deletedAt === undefined;
+  if (!mayResume || !isLost(lost) || lost.desiredStatus === "removed") return undefined;
+  const hasStarted = lost.startedAt !== undefined;
+  const updatedAt = lost.startedAt ?? lost.createdAt;
+  const task = copyLiveTask(lost);
+  task.actualStatus = hasStarted ? "running" : "assigned";
+  task.updatedAt = updatedAt;
+  const lastExitCode = state.tasks.at(-2)?.exitCode;
+  const before = { updatedAt, ...(lastExitCode !== undefined && { lastExitCode }) };
+  const status = hasStarted ? "running" : "pending";
+  return advanced(withTask(state, { ...job, ...before, status }, task));
 }
 
 /**

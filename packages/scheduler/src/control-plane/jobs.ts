@@ -4,10 +4,12 @@ import { applyDeadlines, applyRetention, type ExemptJobs } from "../jobs/mainten
 import { latestRunKeys } from "../jobs/retention.ts";
 import { sendEvents } from "../jobs/transitions.ts";
 import { earliest } from "../model/collections.ts";
-import { factsOf, newRecord, type WorkSpec, type WorkState } from "../model/job-state.ts";
+import { factsOf, newRecord, readJob, type WorkSpec, type WorkState } from "../model/job-state.ts";
 import * as phase from "../model/phase.ts";
-import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
+import { type JobKey, type JobRecord, type JobWrite, keyText } from "../model/records.ts";
+import { runKeysOf } from "../model/schedule.ts";
 import { bytesOf } from "../model/sizes.ts";
+import { resumingWrite } from "../model/writes.ts";
 import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { randomId } from "../runtime/ids.ts";
@@ -38,6 +40,11 @@ export interface JobOperations {
   transition(
     transitions: readonly JobTransition[],
   ): Promise<readonly (TransitionResult | undefined)[]>;
+  /** Resumes a Job that failed because this attempt was lost. Returns false for any other Job. */
+  resumeLost(
+    job: StoredJob,
+    attempt: { readonly node: string; readonly index: number },
+  ): Promise<boolean>;
   /** Deletes a Job without reading its state, unless it has changed. */
   purge(job: StoredJob): Promise<void>;
   /**
@@ -99,12 +106,33 @@ export function jobOperations(
       return rows.map(({ id }) => id);
     },
     transition: (transitions) => sendEvents(runtime, transitions),
+    async resumeLost(job, { node, index }) {
+      const { tasks } = readJob(job);
+      const isLast = index === tasks.length - 1 && tasks[index]?.nodeId === node;
+      const write = isLast ? resumingWrite(job, runtime.retention, store.now()) : undefined;
+      return write !== undefined && saveAsActive(store, write);
+    },
     async purge(job) {
       await store.saveJobs([{ before: job, endsRun: true }]);
     },
     maintain: async (exemptOf) =>
       earliest([await applyDeadlines(runtime, exemptOf), await applyRetention(runtime)]),
   };
+}
+
+/** Stores the write of a reopened Job, and lists a run in its schedule again. */
+async function saveAsActive(store: InternalStore, write: JobWrite): Promise<boolean> {
+  const { scheduleUid: uid, id } = write.before;
+  if ((await store.saveJobs([write])).length === 0) return false;
+  const [schedule] = uid === undefined ? [] : await store.listSchedules({ uid, limit: 1 });
+  if (schedule === undefined) return true;
+  return store.editSchedule(schedule, (facts) => {
+    if (facts === undefined || facts.record.uid !== uid) return { answer: true };
+    const runs = JSON.stringify([
+      ...new Set([...runKeysOf(facts.record).map((key) => key.id), id]),
+    ]);
+    return { answer: true, change: { record: { ...facts.record, runs } } };
+  });
 }
 
 export function batchedInsert(store: InternalStore): JobOperations["insert"] {

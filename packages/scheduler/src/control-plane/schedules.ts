@@ -63,7 +63,7 @@ export interface ScheduleOperations {
   /** Lists the keys of all schedules. */
   keys(): Promise<readonly Pick<ScheduleRecord, "uid" | "namespace" | "name">[]>;
   /** Returns schedules by uid, including removed ones that still have a history. */
-  load(uids: readonly string[]): Promise<ReadonlyMap<string, ScheduleSummary>>;
+  load(uids: readonly string[]): Promise<ReadonlyMap<string, LoadedSchedule>>;
   /** Returns, by uid, the outcome of the latest occurrence that has ended or was missed. */
   lastOutcomes(uids: readonly string[]): Promise<ReadonlyMap<string, LastOutcome>>;
   /** Lists the names that match. */
@@ -92,6 +92,8 @@ export interface ScheduleSummary
   readonly problem: string | null;
 }
 
+type LoadedSchedule = ScheduleSummary & { readonly deletedAt: Instant | null };
+
 /** A ledger row, with its Job while that is retained. */
 export interface StoredRun extends Omit<ListedRun, "job"> {
   readonly job?: StoredJob | undefined;
@@ -115,7 +117,7 @@ export function scheduleOperations(runtime: Runtime, sql: ControlPlaneSql): Sche
     keys: () => sql.query(sql.scheduleKeys, []),
     async load(uids) {
       if (uids.length === 0) return new Map();
-      const rows = await sql.query<ScheduleSummary>(sql.schedulesByUid, [valueRows(uids)]);
+      const rows = await sql.query<LoadedSchedule>(sql.schedulesByUid, [valueRows(uids)]);
       return new Map(rows.map((row) => [row.uid, row]));
     },
     async lastOutcomes(uids) {

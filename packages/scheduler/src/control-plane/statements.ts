@@ -93,7 +93,8 @@ function scheduleStatements(database: SqlDialect) {
     scheduleKeys: `select uid, namespace, name from ${schedules} where deleted_at is null`,
 
     /** $1 uids. */
-    schedulesByUid: `select s.uid, s.namespace, s.name, s.state, s.wake_at as "wakeAt", s.problem
+    schedulesByUid: `select s.uid, s.namespace, s.name, s.state, s.wake_at as "wakeAt", s.problem,
+        s.deleted_at as "deletedAt"
       from ${rows(VALUE)} i
       join ${schedules} s on s.uid = i."value"`,
 

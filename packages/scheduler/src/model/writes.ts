@@ -8,7 +8,7 @@ import {
   promoteJob,
   transitionJob,
 } from "@mesh/jobs";
-import { type Refusals, ttlSecondsOf } from "@mesh/jobs/internal";
+import { type Refusals, ttlSecondsOf, withoutLoss } from "@mesh/jobs/internal";
 import {
   factsOf,
   parentOf,
@@ -167,9 +167,30 @@ export function retryWrite(
   event: RetryEvent,
   retention: Retention,
 ): JobWrite | undefined {
-  const step = transitionJob(readJob(before), event);
+  return reopeningWrite(before, transitionJob(readJob(before), event), retention, event.at);
+}
+
+/** The write that gives a Job which failed as lost back to its remote worker, if it may resume. */
+export function resumingWrite(
+  before: JobRecord,
+  retention: Retention,
+  now: Instant,
+): JobWrite | undefined {
+  const step = withoutLoss(readJob(before));
+  const write = step && reopeningWrite(before, step, retention, now);
+  if (!step?.state || !write?.next) return undefined;
+  const worker = currentTask(step.state).nodeId;
+  return { ...write, next: { ...write.next, worker, dueAt: remoteMark("assigned") } };
+}
+
+function reopeningWrite(
+  before: JobRecord,
+  step: Transition<WorkSpec>,
+  retention: Retention,
+  now: Instant,
+): JobWrite | undefined {
   if (step.outcome === "ignored" || step.state === undefined) return undefined;
-  const next = nextRecord(before, step.state, { step, isPlain: false, retention, now: event.at });
+  const next = nextRecord(before, step.state, { step, isPlain: false, retention, now });
   const { final } = finalOf(before, step.state);
   return {
     before,

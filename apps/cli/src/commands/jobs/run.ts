@@ -55,7 +55,7 @@ export function addRunCommand(program: Command, surroundings: Surroundings): voi
     .option("--memory-limit <amount>", "the memory limit, or none; equals --memory if not given")
     .option("--entrypoint <program>", "replaces the image's entrypoint; '' removes it")
     .option("--pull <policy>", "when to pull the image: Always, IfNotPresent or Never")
-    .option("--disconnect-tolerance <time>", "how long it keeps running without a server")
+    .option("--disconnect-tolerance <time>", "how long an outage lasts before a retry may start")
     .option("--retries, --backoff-limit <n>", "number of retries after a failure")
     .option(
       "--deadline, --active-deadline-seconds <time>",

@@ -1,0 +1,118 @@
+// Decides which tasks an agent stops when it has no server: those whose retry, or whose schedule's
+// next run, could start on another node. See "Outages" in docs/internals/server.md.
+
+import type { Instant } from "@mesh/input";
+import { currentTask } from "@mesh/jobs";
+import { isRetriedIfLost } from "@mesh/jobs/internal";
+import { type NodeState, placeTasks } from "@mesh/placement";
+import { isActive, keyText } from "@mesh/scheduler/control-plane";
+import { readStored } from "../db/json.ts";
+import type { NodeRecord } from "../db/tables.ts";
+import { loadJobs } from "../jobs/lookup.ts";
+import type { Fleet, KnownNodes } from "../model/fleet.ts";
+import { parseTaskId } from "../model/job-ids.ts";
+import { demandOf } from "../model/job-spec.ts";
+import { jobEvent } from "../model/job-views.ts";
+import { taskOf } from "../placement/choose-nodes.ts";
+import { nodeStates } from "../placement/place.ts";
+import type { AssignedJob } from "./deadlines.ts";
+import { listNodes } from "./registry.ts";
+
+/** Where the work that follows a lost task could start. */
+export type Successor = "none" | "sameNode" | "otherNode";
+
+/** Whether the node's agent can keep a task through an outage. */
+export const keepsTasks = ({ protocol }: Pick<NodeRecord, "protocol">): boolean => protocol >= 8;
+
+/**
+ * The successor of each Job's task. With `knownVersion`, a node counts only if the agent's copy of
+ * the task reflects it, because the agent may otherwise be keeping the task.
+ */
+export async function successorsOf(
+  fleet: Fleet,
+  node: string,
+  jobs: readonly AssignedJob[],
+  knownVersion: Instant = Infinity,
+): Promise<ReadonlyMap<AssignedJob["record"], Successor>> {
+  const now = fleet.scheduler.now();
+  const retried = new Set(jobs.filter(({ state }) => isRetriedIfLost(state, now)));
+  const exclusive = await exclusiveSchedules(
+    fleet,
+    jobs.flatMap((job) => (retried.has(job) ? [] : (job.record.scheduleUid ?? []))),
+  );
+  const isFollowed = (job: AssignedJob): boolean =>
+    retried.has(job) || exclusive.has(job.record.scheduleUid ?? "");
+  const others = jobs.some(isFollowed) ? (await knownNodes(fleet)).nodes : [];
+  const successorOf = (job: AssignedJob): Successor => {
+    if (!isFollowed(job)) return "none";
+    const { work } = job.record;
+    const task = taskOf({ work, ...demandOf(work) });
+    const asOf = Math.max(knownVersion, currentTask(job.state).createdAt);
+    const canTake = ({ state, describedAt }: KnownNodes["nodes"][number]): boolean =>
+      state.nodeId !== node &&
+      describedAt <= asOf &&
+      placeTasks([task], [state]).assignments.length > 0;
+    // A volume claim is bound to the node of its task.
+    return task.claims.length === 0 && others.some(canTake) ? "otherNode" : "sameNode";
+  };
+  return new Map(jobs.map((job) => [job.record, successorOf(job)]));
+}
+
+/** Those of the schedules whose runs must not overlap. */
+async function exclusiveSchedules(
+  { scheduler }: Fleet,
+  uids: readonly string[],
+): Promise<ReadonlySet<string>> {
+  const schedules = [...(await scheduler.schedules.load([...new Set(uids)])).values()];
+  const isExclusive = ({ state, deletedAt }: (typeof schedules)[number]): boolean =>
+    deletedAt === null &&
+    readStored<{ spec?: { concurrencyPolicy?: string } }>(state, {}).spec?.concurrencyPolicy !==
+      "Allow";
+  return new Set(schedules.filter(isExclusive).map(({ uid }) => uid));
+}
+
+/** All nodes, as if each were ready and empty. They are read again only after a change. */
+export async function knownNodes(fleet: Fleet): Promise<KnownNodes> {
+  const { database } = fleet;
+  const [row] = await database.run(
+    `select count(*) as count, coalesce(max(described_at), 0) as version
+      from ${database.table("nodes")}`,
+    [],
+  );
+  const version = Number(row?.version);
+  const cached = fleet.knownNodes;
+  if (cached?.version === version && cached.nodes.length === Number(row?.count)) return cached;
+  const records = await listNodes(fleet);
+  const used = { cpuMillicores: 0, memoryBytes: 0 };
+  const nodes = (await nodeStates(fleet, records, [])).map((state: NodeState, i) => ({
+    state: { ...state, isReady: true, used },
+    describedAt: records[i]?.describedAt ?? 0,
+  }));
+  fleet.knownNodes = { version, nodes };
+  return fleet.knownNodes;
+}
+
+/** Resumes the Jobs that failed as lost although these tasks went on. Returns the tasks' ids. */
+export async function resumeLostTasks(
+  fleet: Fleet,
+  node: string,
+  taskIds: readonly string[],
+): Promise<readonly string[]> {
+  const tasks = taskIds.map((taskId) => ({ taskId, ...parseTaskId(taskId) }));
+  const records = await loadJobs(
+    fleet,
+    tasks.map(({ job }) => job),
+  );
+  const resumed: string[] = [];
+  for (const { taskId, job, index } of tasks) {
+    const record = records.get(keyText(job));
+    if (record === undefined || isActive(record)) continue;
+    // A Job that has given its name to a newer one was replaced by a person.
+    if (record.scheduleUid === undefined && record.id.includes(".")) continue;
+    if (!(await fleet.scheduler.jobs.resumeLost(record, { node, index }))) continue;
+    const text = `has not failed after all: its attempt went on while node ${node} was lost`;
+    fleet.feed.emit(jobEvent(record, "attempt.resumed", text, { node }));
+    resumed.push(taskId);
+  }
+  return resumed;
+}
