@@ -16,7 +16,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { createClient } from "@mesh/protocol";
 import pg from "pg";
-import { judgeDeadlines, partition, rideOut } from "../dist/index.js";
+import { judgeDeadlines, outlastTolerance, partition, rideOut } from "../dist/index.js";
 import { startWorld } from "./world.mjs";
 
 const IMAGE = `busybox@sha256:${"0123456789abcdef".repeat(4)}`;
@@ -181,8 +181,13 @@ async function outages(world, { mesh, folder, random }) {
       late = await judgeDeadlines(witness(name), outage);
     };
     results.push([...(await rideOut(witness(name), withDeadlines)), ...late]);
+    results.push(await outlastTolerance(witness(name), "n0", outage));
   }
   if (world.links.size > 1) results.push(await partition(witness("partition"), world.links));
+  for (const [node, link] of world.links) {
+    const withoutLink = () => link.cut().then(() => pause(ms).finally(link.restore));
+    results.push(await outlastTolerance(witness(`cut-${node}`), node, withoutLink));
+  }
   return results;
 }
 

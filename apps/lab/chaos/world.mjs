@@ -130,7 +130,7 @@ export async function startWorld({ folder, state, servers, agents, random }) {
     const settings = {
       ...{ node: `n${i}`, server: link.url, dataDir, hostPrefix: join(dataDir, "host") },
       ...{ engine: { kind: "raw-exec" }, capacity: { cpu: "8", memory: "8Gi" } },
-      ...{ stopGraceSeconds: 1, log: "warn" },
+      ...{ stopGraceSeconds: 1, log: "warn", labels: { host: `n${i}` } },
     };
     writeFileSync(config, JSON.stringify(settings));
     const logFile = join(folder, `agent-${i}.log`);

@@ -9,7 +9,7 @@ export {
   watchEngine,
 } from "./engine-events.ts";
 export type { Container, LabNode } from "./node.ts";
-export { judgeDeadlines, partition, rideOut } from "./outages.ts";
+export { judgeDeadlines, outlastTolerance, partition, rideOut } from "./outages.ts";
 export { type Postgres, startPostgres } from "./postgres.ts";
 export type { Program } from "./program.ts";
 export { startRedis } from "./redis.ts";

@@ -26,6 +26,42 @@ export async function rideOut(
   return job.status === "succeeded" ? [] : [`${witness.name} did not survive its outage`];
 }
 
+/** Shorter than each outage. */
+const TOLERANCE = { disconnectToleranceSeconds: 10 };
+
+/**
+ * The law of an outage that outlasts the disconnect tolerance: no Job runs twice at once, and none
+ * is stopped that no other node would replace. Each attempt writes its number ten times a second.
+ */
+export async function outlastTolerance(
+  witness: Witness,
+  node: string,
+  outage: () => Promise<void>,
+): Promise<readonly string[]> {
+  const placement = [{ key: "host", operator: "equals", value: node }];
+  const cases = [
+    { kind: "once", policy: {}, attempts: /^1+$/ },
+    { kind: "placed", policy: { backoffLimit: 1, placement }, attempts: /^1+$/ },
+    { kind: "movable", policy: { backoffLimit: 1 }, attempts: /^1+2*$/ },
+  ].map((one) => ({ ...witness, ...one, name: `${witness.name}-${one.kind}` }));
+  const script = `until printf $MESH_ATTEMPT >> "$FILE" && [ -e "$FILE.end" ]; do sleep 0.1; done`;
+  const started = await Promise.all(
+    cases.map((one) => start(one, script, { ...TOLERANCE, ...one.policy })),
+  );
+  await outage().finally(() =>
+    Promise.all(started.map(({ file }) => writeFile(`${file}.end`, ""))),
+  );
+  const broken = cases.map(async ({ attempts, ...one }) => {
+    // A Job can count as lost until its node has reported.
+    const end = await reached(one, ({ job }) => job.status === "succeeded").catch(() => undefined);
+    if (end === undefined) return [`${one.name} was stopped, and not replaced`];
+    const written = await readFile(join(one.folder, one.name), "utf8");
+    const order = written.replace(/(.)\1+/g, "$1");
+    return attempts.test(written) ? [] : [`${one.name}: its attempts ran in the order ${order}`];
+  });
+  return (await Promise.all(broken)).flat();
+}
+
 /** Long enough for the start of four Jobs on a busy machine, and shorter than an outage. */
 const DEADLINE_SECONDS = 10;
 
