@@ -1,4 +1,3 @@
-import { parseRetryAfter } from "@mesh/jobs";
 import type { NewEvent } from "../events/feed.ts";
 import type { Fleet } from "../model/fleet.ts";
 import type { Notice } from "../model/notice.ts";
@@ -71,7 +70,7 @@ async function handleFailure(fleet: Fleet, claim: Claim, failure: Failure): Prom
   const { endpoint, tries, notice } = claim;
   const { status = 0, reason } = failure;
   const now = fleet.scheduler.now();
-  const askedMs = Math.min(parseRetryAfter(failure.retryAfter, now) ?? 0, MAX_PAUSE_MS);
+  const askedMs = Math.min(failure.retryAfterMs ?? 0, MAX_PAUSE_MS);
   const pauseMs = askedMs || (status === 429 ? BACKOFF_MS : 0);
   if (pauseMs > 0) await pause(fleet, endpoint, now + pauseMs);
   // A receiver that asks for a pause works, unless it keeps asking.
@@ -121,7 +120,7 @@ async function claimMessage(
   if (row === undefined) return undefined;
   const notice = JSON.parse(row.notice as string) as Notice;
   const earlier = row.cause === row.sent_cause ? Number(row.repeats) : 0;
-  const repeats = endpoint.isChat && row.cause !== null ? earlier + 1 : 0;
+  const repeats = endpoint.receiver.format !== "json" && row.cause !== null ? earlier + 1 : 0;
   const [tries, count] = [Number(row.tries), Number(row.count)];
   return { endpoint, uid, expiresAt, tries, count, notice, repeats };
 }

@@ -10,9 +10,10 @@ import { runFailureReason } from "../jobs/failure-reasons.ts";
 import { outputTails } from "../jobs/logs.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobView, originOf } from "../model/job-views.ts";
-import { NODE_STATE_KINDS, type Notice } from "../model/notice.ts";
+import type { Notice } from "../model/notice.ts";
 import { type Alert, alertOf, becauseOf, type Step, stepOf } from "../problems/alert-rule.ts";
 import { findStepRun, isLost, stepFailure } from "../problems/containers.ts";
+import { kindsEndedBy } from "../problems/recoveries.ts";
 import { jobValues, redact } from "../problems/redact.ts";
 import { linkTo } from "./links.ts";
 
@@ -71,7 +72,7 @@ export async function readHappenings(fleet: Fleet) {
       row: String(one.id),
       scheduleUid: one.scheduleUid,
       notice,
-      ends: endedBy(one, alert),
+      ends: kindsEndedBy(alert, one.scheduleUid, { hasSucceeded: one.kind === "succeeded" }),
     });
   }
   return {
@@ -88,15 +89,6 @@ export interface QueuedNotice {
   readonly notice: Notice;
   /** For a recovery, the kinds of failure that it can end. Their receivers get it too. */
   readonly ends: readonly Notice["type"][];
-}
-
-function endedBy({ kind }: Happening, { type, container }: Alert): readonly Notice["type"][] {
-  if (type === "node-recovered") return [...NODE_STATE_KINDS];
-  if (type !== "recovered") return [];
-  const isStep = container !== undefined;
-  const blockages = ["overdue", isStep ? "container-blocked" : "missed"] as const;
-  // A blocking run that fails has no recovery of its own, so the next success ends both.
-  return kind === "succeeded" ? [isStep ? "container-failed" : "failed", ...blockages] : blockages;
 }
 
 /** The alerts about finished Jobs. */

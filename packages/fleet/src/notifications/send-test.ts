@@ -31,7 +31,7 @@ export function sendTest(
     if (failure === undefined) await markWorking(fleet, endpoint);
     return {
       receiver: label,
-      format: receiver.format ?? "json",
+      format: receiver.format,
       isDelivered: failure === undefined,
       ...(failure && { reason: failure.reason }),
     };

@@ -1,5 +1,6 @@
 import { isActive } from "@mesh/scheduler/control-plane";
 import type { Fleet } from "../model/fleet.ts";
+import { NODE_STATE_KINDS, type Notice } from "../model/notice.ts";
 import { findNode, isWorking } from "../nodes/registry.ts";
 import { type Alert, alertOf, type Scheduled, type Step, stepOf } from "./alert-rule.ts";
 import { blockedKey, blockingRunOf } from "./blocked.ts";
@@ -17,9 +18,68 @@ export interface Recovery {
 /** The keys of `open_problems` that are about to be deleted, and those that stay. */
 type Keys = Readonly<Record<"closed" | "open", readonly string[]>>;
 
-/** The recoveries among the closed problems, at most one for each schedule, step and node. */
+/** The recoveries among the closed problems. */
 export async function findRecoveries(fleet: Fleet, keys: Keys): Promise<readonly Recovery[]> {
-  return [...(await unblockedSchedules(fleet, keys)), ...(await recoveredNodes(fleet, keys))];
+  const recoveries = [
+    ...(await unblockedSchedules(fleet, keys)),
+    ...(await recoveredNodes(fleet, keys)),
+  ];
+  for (const key of keys.closed) {
+    const notice = (await endedWait(fleet, key, keys)) ?? (await endedNodeProblem(fleet, key));
+    if (notice !== undefined) recoveries.push({ closedKey: key, key, notice });
+  }
+  return recoveries;
+}
+
+/** The kinds of failure that a recovery can end. `key` is that of its problem, or a schedule's uid. */
+export function kindsEndedBy(
+  { type, container }: Alert,
+  key: string,
+  { hasSucceeded }: { readonly hasSucceeded: boolean },
+): readonly Notice["type"][] {
+  if (type === "node-recovered") return [...NODE_STATE_KINDS];
+  if (type !== "recovered") return [];
+  if (key.startsWith("waiting:")) return ["waiting"];
+  if (key.startsWith("duplicated:")) return ["node-duplicated"];
+  if (NODE_PROBLEM_KEY.test(key)) return ["module-failed"];
+  const [failure, ...blockages] =
+    container === undefined
+      ? (["failed", "overdue", "missed", "waiting"] as const)
+      : (["container-failed", "overdue", "container-blocked"] as const);
+  // A run that blocks or waits and then fails has no recovery, so the next success ends both.
+  return hasSucceeded ? [failure, ...blockages] : blockages;
+}
+
+/** The key of a problem that a node has while it takes tasks. */
+const NODE_PROBLEM_KEY = /^(duplicated|ahead|module):([^/]+)(?:\/(.+))?$/;
+
+async function endedNodeProblem(fleet: Fleet, key: string): Promise<Alert | undefined> {
+  const [, kind, node, module] = NODE_PROBLEM_KEY.exec(key) ?? [];
+  if (node === undefined || (await findNode(fleet, node)) === undefined) return undefined;
+  const problem = kind === "duplicated" ? "two agents" : "newer modules than the server";
+  const message = `Node ${node} no longer has ${module ? `a problem with module ${module}` : problem}`;
+  return { type: "recovered", message, namespace: "", schedule: "", node, module };
+}
+
+/** A CronJob that is failing or blocked has not recovered, and hears of that later. */
+async function endedWait(
+  fleet: Fleet,
+  key: string,
+  { closed, open }: Keys,
+): Promise<Alert | undefined> {
+  // Jobs without a schedule are keyed by their demand, which is a JSON array.
+  const [, namespace, name] = /^waiting:([^/]+)\/(?:\[|(.+))/.exec(key) ?? [];
+  if (namespace === undefined) return undefined;
+  if (name === undefined) {
+    const message = `A Job of namespace ${namespace} no longer waits for a node`;
+    return { type: "recovered", message, namespace, schedule: "" };
+  }
+  const [schedule] = await fleet.scheduler.schedules.list({ namespace, name, limit: 1 });
+  if (schedule === undefined || (await isFailing(fleet, schedule.uid))) return undefined;
+  if ([...closed, ...open].some((one) => blockingRunOf(one)?.uid === schedule.uid))
+    return undefined;
+  const message = `CronJob ${namespace}/${name} no longer waits for a node`;
+  return { type: "recovered", message, namespace, schedule: name };
 }
 
 /** The key of the problem of a node that takes no tasks. */

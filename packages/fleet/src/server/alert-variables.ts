@@ -1,7 +1,7 @@
 import * as v from "valibot";
 import { StartError } from "../errors/start-error.ts";
 import { FORMATS } from "../webhooks/formats.ts";
-import { formatOf, httpUrl, type ReceiverConfig, signingSecret } from "../webhooks/receivers.ts";
+import { httpUrl, type ReceiverConfig, signingSecret } from "../webhooks/receivers.ts";
 import type { ServerConfig } from "./config.ts";
 
 type Variables = Readonly<Record<string, string | undefined>>;
@@ -37,7 +37,7 @@ function receiverOf(variables: Variables): ReceiverConfig | undefined {
   const url = read("MESH_NOTIFY_URL", httpUrl);
   const format = read("MESH_NOTIFY_FORMAT", formatName);
   const secret = read("MESH_NOTIFY_SECRET", signingSecret);
-  if (url !== undefined) return { url, format: format ?? formatOf(url), ...(secret && { secret }) };
+  if (url !== undefined) return { url, ...(format && { format }), ...(secret && { secret }) };
   if (format === undefined && secret === undefined) return undefined;
   const name = format === undefined ? "MESH_NOTIFY_SECRET" : "MESH_NOTIFY_FORMAT";
   const help = "set MESH_NOTIFY_URL too; a receiver in the file has its own format and secret";

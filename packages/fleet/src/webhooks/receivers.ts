@@ -89,20 +89,19 @@ export type ReceiverConfig = v.InferInput<typeof receiver>;
 
 /** A receiver with names that are safe to store and to log, as its URL is often a credential. */
 export interface Endpoint {
-  readonly receiver: Receiver;
+  readonly receiver: Receiver & { readonly format: Format };
   readonly wants: Wants;
   /** The key of its queue, which survives a change of headers, format or secret. */
   readonly name: string;
   /** Identifies it in events, logs and health checks. */
   readonly label: string;
-  /** Slack and Discord also display the default format. */
-  readonly isChat: boolean;
 }
 
 /** One endpoint for each distinct receiver, with unique names and labels. */
 export function endpointsOf(receivers: readonly Receiver[]): readonly Endpoint[] {
   const endpoints: Endpoint[] = [];
-  for (const [index, receiver] of receivers.entries()) {
+  for (const [index, given] of receivers.entries()) {
+    const receiver = { ...given, format: given.format ?? formatOf(given.url) };
     if (endpoints.some((other) => isSameJson(other.receiver, receiver))) continue;
     const { url, headers: _headers, format: _format, secret: _secret, ...wants } = receiver;
     const hash = createHash("sha256")
@@ -112,12 +111,10 @@ export function endpointsOf(receivers: readonly Receiver[]): readonly Endpoint[]
     const { host, pathname, search } = new URL(url);
     // Without a path or query, the host is the whole URL.
     const usesHost = pathname + search !== "/" && endpoints.every(({ label }) => label !== host);
-    const isChat = (receiver.format ?? formatOf(url)) !== "json";
     endpoints.push({
       receiver,
       wants,
       name: twins === 0 ? hash : `${hash}-${twins}`,
-      isChat,
       label: usesHost ? host : `notify.${index}`,
     });
   }
@@ -128,13 +125,15 @@ export function endpointsOf(receivers: readonly Receiver[]): readonly Endpoint[]
 const SERVICES: readonly (readonly [Format, RegExp])[] = [
   ["slack", /^hooks\.slack(-gov)?\.com\/services\//],
   ["discord", /^(\w+\.)?discord(app)?\.com\/api\/(v\d+\/)?webhooks\/\d+\/[\w-]+\/?$/],
+  // Discord's endpoint for messages in Slack's format.
+  ["slack", /^(\w+\.)?discord(app)?\.com\/api\/(v\d+\/)?webhooks\/\d+\/[\w-]+\/slack\/?$/],
   ["teams", /^[^/]+\.(webhook\.office|logic\.azure|api\.powerplatform)\.com\//],
   // Mattermost is self-hosted, so only its id of 26 characters identifies it.
-  ["mattermost", /\/hooks\/[a-z0-9]{26}$/],
+  ["mattermost", /\/hooks\/[a-z0-9]{26}\/?$/],
 ];
 
 /** The format of the chat service with this address, or else `json`. */
-export function formatOf(url: string): Format {
+function formatOf(url: string): Format {
   const { hostname, pathname } = new URL(url);
   return SERVICES.find(([, address]) => address.test(hostname + pathname))?.[0] ?? "json";
 }

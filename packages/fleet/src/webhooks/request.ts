@@ -1,6 +1,7 @@
+import { parseRetryAfter } from "@mesh/jobs";
 import { serverVersion } from "../model/version.ts";
 import { type Message, renderBody } from "./formats.ts";
-import type { Receiver } from "./receivers.ts";
+import type { Endpoint, Receiver } from "./receivers.ts";
 import { signatureHeaders } from "./signature.ts";
 
 export interface RequestLimits {
@@ -14,22 +15,24 @@ export interface Failure {
   /** Safe to log: it quotes neither the request nor the response, which may echo the request. */
   readonly reason: string;
   readonly status?: number;
-  readonly retryAfter?: string | undefined;
+  /** The pause that a receiver has asked for. */
+  readonly retryAfterMs?: number | undefined;
 }
 
 const USER_AGENT = { "user-agent": `mesh/${serverVersion}` };
 
 /** Makes one attempt within the timeout. Returns nothing if the receiver accepted the message. */
 export function post(
-  receiver: Receiver,
+  receiver: Endpoint["receiver"],
   message: Message,
   sentAt: number,
   limits: RequestLimits,
 ): Promise<Failure | undefined> {
-  const body = JSON.stringify(renderBody(receiver.format ?? "json", message));
+  const body = JSON.stringify(renderBody(receiver.format, message));
   const headers = headersOf(receiver, { id: message.notice.id, sentAt, body });
   const statusOf = receiver.format === "teams" ? teamsStatus : undefined;
-  return request(receiver.url, { method: "POST", headers, body }, limits, statusOf);
+  const pauseOf = (response: Response) => requestedPauseMs(receiver, response, sentAt);
+  return request(receiver.url, { method: "POST", headers, body }, limits, statusOf, pauseOf);
 }
 
 /** Makes one request within the timeout, and follows no redirect. Returns nothing on success. */
@@ -38,6 +41,7 @@ export async function request(
   init: Pick<RequestInit, "method" | "headers" | "body">,
   { stopping, timeoutMs }: RequestLimits,
   statusOf = async ({ status }: Response): Promise<number> => status,
+  pauseOf?: (response: Response) => number | undefined,
 ): Promise<Failure | undefined> {
   // On Node 20, a timeout signal that only `AbortSignal.any` refers to can be garbage collected
   // before it fires. A timer holds this controller strongly.
@@ -55,8 +59,7 @@ export async function request(
     });
     const status = await statusOf(response);
     if (status >= 200 && status < 300) return undefined;
-    const retryAfter = response.headers.get("retry-after") ?? undefined;
-    return { reason: `it returned HTTP ${status}`, status, retryAfter };
+    return { reason: `it returned HTTP ${status}`, status, retryAfterMs: pauseOf?.(response) };
   } catch (error) {
     if (controller.signal.aborted) return { reason: `it timed out after ${timeoutMs / 1000} s` };
     return { reason: `the request failed (${errorCode(error as Error)})` };
@@ -69,6 +72,29 @@ export async function request(
 }
 
 const JSON_TYPE = /^application\/([\w.-]+\+)?json\s*(;[^,]*)?$/i;
+
+const DISCORD_HOST = /(^|\.)discord(app)?\.com$/;
+/** A webhook's URL as Discord shows it has no API version, which selects version 6. */
+const BEFORE_DISCORD_V8 = /^\/api\/(v[67]\/)?webhooks\//;
+
+/**
+ * Before version 8, Discord's API sends `Retry-After` in milliseconds. Its `X-RateLimit-Reset-After`
+ * is in seconds in every version, and so is the `Retry-After` of a proxy in front of it.
+ */
+function requestedPauseMs(
+  { url, format }: Receiver,
+  { headers }: Response,
+  now: number,
+): number | undefined {
+  const { hostname, pathname } = new URL(url);
+  const retryAfter = headers.get("retry-after") ?? undefined;
+  const resetAfter = headers.get("x-ratelimit-reset-after");
+  const isDiscord = format === "discord" || DISCORD_HOST.test(hostname);
+  const isFromApi = resetAfter !== null || JSON_TYPE.test(headers.get("content-type") ?? "");
+  return isDiscord && isFromApi && BEFORE_DISCORD_V8.test(pathname)
+    ? Math.ceil(Math.max(Number(retryAfter) || 0, Number(resetAfter) * 1000 || 0))
+    : parseRetryAfter(retryAfter, now);
+}
 
 function headersOf(receiver: Receiver, attempt: Parameters<typeof signatureHeaders>[1]): Headers {
   const { secret } = receiver;

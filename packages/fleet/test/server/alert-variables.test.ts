@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { withAlertVariables } from "../../src/server/alert-variables.ts";
 import { checkConfig } from "../../src/server/config.ts";
+import { endpointsOf } from "../../src/webhooks/receivers.ts";
 
 const base = { dataDir: "/d", dev: true };
 const SECRET = `whsec_${Buffer.alloc(32, 1).toString("base64")}`;
@@ -23,8 +24,13 @@ describe("the variables for alerts", () => {
     ["https://a.b.environment.api.powerplatform.com/powerautomate/a", "teams"],
     [`https://chat.example.org/hooks/${"a1".repeat(13)}`, "mattermost"],
     ["https://example.org/hooks.slack.com/services/a", "json"],
-  ])("give %s the format %s", (url, format) => {
-    expect(settingsOf({ MESH_NOTIFY_URL: url }).notify).toEqual([{ url, format, headers: {} }]);
+    ["https://discord.com/api/webhooks/12/a/slack", "slack"],
+  ])("give %s the format %s, as the file does", (url, format) => {
+    const [variables, file] = [{ MESH_NOTIFY_URL: url }, { notify: [{ url }] }];
+    const both = settingsOf(variables, { notify: [{ url, format }] });
+    for (const { notify } of [settingsOf(variables), settingsOf({}, file), both]) {
+      expect(endpointsOf(notify).map(({ receiver }) => receiver.format)).toEqual([format]);
+    }
   });
 
   it("add a receiver to those of the file, and override its addresses", () => {

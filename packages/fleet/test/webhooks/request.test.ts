@@ -14,10 +14,15 @@ const notice = { id: "1", type: "failed", namespace: "n", schedule: "s", message
 
 function send({ url }: Inbox, receiver: Partial<Receiver> = {}, limits = {}) {
   const defaults = { stopping: new AbortController().signal, timeoutMs: 600_000 };
-  return post({ url, headers: {}, ...receiver }, { notice, more: 0 }, 0, {
-    ...defaults,
-    ...limits,
-  });
+  return post(
+    { url, headers: {}, ...receiver, format: receiver.format ?? "json" },
+    { notice, more: 0 },
+    0,
+    {
+      ...defaults,
+      ...limits,
+    },
+  );
 }
 
 function collectGarbage() {
@@ -34,6 +39,22 @@ describe("a webhook request", () => {
     const inbox = await openInbox();
     await send(inbox, { headers: { "Content-Type": configured, "User-Agent": "ops" } });
     expect(inbox.got[0]?.headers).toMatchObject({ "content-type": sent, "user-agent": "ops" });
+  });
+
+  const JSON_TYPE = { "content-type": "application/json" };
+  it.each([
+    ["discord", "/api", { "retry-after": "2000", "x-ratelimit-reset-after": "2" }, 2_000],
+    ["discord", "/api/v6", { "retry-after": "45000", "x-ratelimit-reset-after": "1.5" }, 45_000],
+    ["discord", "/api", { "retry-after": "6457", ...JSON_TYPE }, 6_457],
+    ["discord", "/api", { "retry-after": "65", "x-ratelimit-reset-after": "64.57" }, 64_570],
+    ["discord", "/api", { "retry-after": "600", "content-type": "text/html" }, 600_000],
+    ["discord", "/api/v10", { "retry-after": "65", "x-ratelimit-reset-after": "2" }, 65_000],
+    ["json", "/api", { "retry-after": "2000", ...JSON_TYPE }, 2_000_000],
+  ] as const)("in %s to %s reads %j as %i ms", async (format, api, headers, retryAfterMs) => {
+    const inbox = await openInbox();
+    inbox.respond = (response) => response.writeHead(429, headers).end();
+    const url = new URL(`${api}/webhooks/1/token`, inbox.url).href;
+    expect(await send(inbox, { url, format })).toMatchObject({ retryAfterMs });
   });
 
   it("times out after a garbage collection", async () => {
