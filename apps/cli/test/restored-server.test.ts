@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { restoreState, startServer } from "@mesh/fleet";
 import { startAgent } from "@mesh/host";
@@ -7,7 +7,8 @@ import { mesh, temporaryFolder } from "./support/mesh.ts";
 
 const SOON = { timeout: 30_000 };
 
-it("a restore runs no old step, and applying the current module ends the hold", async () => {
+/** A server and a raw-exec agent. What runs there appends to the file `seen`. */
+async function startFleet() {
   const { path, remove } = temporaryFolder();
   onTestFinished(remove);
   const [dataDir, backup, seen] = [join(path, "server"), join(path, "b.db"), join(path, "seen")];
@@ -26,13 +27,47 @@ it("a restore runs no old step, and applying the current module ends the hold", 
   onTestFinished(() => agent.stop());
   const run = async (line: string, stdin = "") =>
     (await mesh(line.split(" "), { env: { MESH_SERVER: server.url }, stdin })).out;
+  const steps = () => (existsSync(seen) ? readFileSync(seen, "utf8") : "");
+  const restore = async () => {
+    await server.stop();
+    await restoreState({ dataDir }, { backup });
+    server = await start(server.port);
+  };
+  return { path, backup, seen, run, steps, restore };
+}
+
+it("a restore repeats no Job, and one that still runs reports its result", async () => {
+  const { path, backup, seen, run, steps, restore } = await startFleet();
+  for (const name of ["done", "slow"]) {
+    const wait = `while [ -d ${path} ] && [ ! -e ${path}/${name} ]; do sleep 0.1; done`;
+    const command = ["sh", "-c", `echo ${name} >> ${seen}; ${wait}`];
+    await run("apply -f -", JSON.stringify({ name, image: "none", command, backoffLimit: 2 }));
+    await expect.poll(steps, SOON).toContain(name);
+  }
+  await run(`backup ${backup}`);
+  writeFileSync(join(path, "done"), "");
+  await expect.poll(() => run("get job done"), SOON).toContain("succeeded");
+  // An agent forgets an acknowledged task when a later poll returns.
+  for (const _ of [1, 2]) await run("run none -- true");
+  await restore();
+  await expect.poll(() => run("status"), SOON).toContain("may have run since the backup");
+  expect(await run("describe job done")).toMatch(/unknown: it may have run since the backup/);
+  expect((await run("describe job done")) + (await run("status"))).not.toContain("failure rule");
+  writeFileSync(join(path, "slow"), "");
+  await expect.poll(() => run("get job slow"), SOON).toContain("succeeded");
+  expect(steps()).toBe("done\nslow\n");
+  await run("rerun done --wait");
+  expect(steps()).toBe("done\nslow\ndone\n");
+}, 60_000);
+
+it("a restore runs no old step, and applying the current module ends the hold", async () => {
+  const { backup, seen, run, steps, restore } = await startFleet();
   const deploy = (version: string) => {
     const command = ["sh", "-c", `echo ${version} >> ${seen}`];
     const image = `none@sha256:${"0".repeat(64)}`;
     const resources = [{ type: "container", name: "migrate", image, "run-once": true, command }];
     return run("apply -f -", JSON.stringify({ module: "shop", version: 1, resources }));
   };
-  const steps = () => (existsSync(seen) ? readFileSync(seen, "utf8") : "");
   const untilCurrent = () => expect.poll(() => run("get nodes"), SOON).toMatch(/web +yes +yes/);
   await untilCurrent();
   await deploy("v1");
@@ -41,9 +76,7 @@ it("a restore runs no old step, and applying the current module ends the hold", 
   await run(`backup ${backup}`);
   await deploy("v2");
   await untilCurrent();
-  await server.stop();
-  await restoreState({ dataDir }, { backup });
-  server = await start(server.port);
+  await restore();
   await expect.poll(() => run("status"), SOON).toContain("another version of shop");
   expect(await run("describe node web")).toMatch(
     /^Modules that differ.*\n.*\n +shop +.*another version/m,

@@ -29,6 +29,7 @@ export {
   decideDependencies,
 } from "./queries/dependencies.ts";
 export { type RunFacts, runEnvironment } from "./queries/environment.ts";
+export { explainNoRetry } from "./queries/failure.ts";
 export {
   crashIsolationMs,
   freezeSuspicion,

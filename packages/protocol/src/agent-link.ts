@@ -303,7 +303,7 @@ export const taskAssignmentSchema = v.strictObject({
   disconnectToleranceSeconds: v.optional(toleranceSeconds),
   /** No other node would replace the task, so the agent does not stop it in an outage. */
   isKept: v.optional(v.boolean()),
-  /** Its deadline or starting deadline has passed, so an agent must not begin it. */
+  /** An agent must not begin it: a deadline has passed, or it may have run before a restore. */
   isLate: v.optional(v.boolean()),
   /** A deadline may pass before the next heartbeat is due, so one is wanted now. */
   isDeadlineNear: v.optional(v.boolean()),

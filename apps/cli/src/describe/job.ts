@@ -1,4 +1,5 @@
 import { explainFailure, explainJobReason, type Task } from "@mesh/jobs";
+import { explainNoRetry } from "@mesh/jobs/internal";
 import type { EventView, JobView, TaskView } from "@mesh/protocol";
 import { formatDuration } from "@mesh/views";
 import { attemptColumns, attemptsText } from "../output/columns.ts";
@@ -66,19 +67,17 @@ export function outputLines(
 }
 
 /** The reason for a Job's status. The server's view of its last attempt says why that waits. */
-export function whyText(
-  { state: { job, tasks } }: JobView,
-  lastAttempt?: TaskView,
-): string | undefined {
+export function whyText({ state }: JobView, lastAttempt?: TaskView): string | undefined {
+  const { job, tasks } = state;
   const { message = "no ready node has capacity and matches its placement" } = lastAttempt ?? {};
   switch (job.status) {
     case "failed": {
-      const hadNoRetry = job.reason === "backoffLimit" && tasks.length === 1;
-      const why = job.reason === undefined || hadNoRetry ? undefined : explainJobReason(job.reason);
+      const why = explainNoRetry(state);
       const last = tasks.at(-1);
       const cause =
         failedStart(last) ?? (last?.failureReason && explainJobReason(last.failureReason));
-      const parts = [...new Set([why, cause])].filter(Boolean);
+      const detail = last?.failureReason === "unknown" && last.message;
+      const parts = [...new Set([why, cause, detail])].filter(Boolean);
       return parts.join(": ") || explainFailure({ exitCode: last?.exitCode }) || undefined;
     }
     case "cancelled": {

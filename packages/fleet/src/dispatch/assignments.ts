@@ -3,6 +3,7 @@ import { isPastStartDeadline } from "@mesh/jobs/internal";
 import { HEARTBEAT_MS, type TaskAssignment } from "@mesh/protocol";
 import { factsOf, type StoredJob, type WorkState } from "@mesh/scheduler/control-plane";
 import type { NodeRecord } from "../db/tables.ts";
+import { isRestored } from "../jobs/restored.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, taskIdOf } from "../model/job-ids.ts";
 import { demandOf, nameOf, specOfRecord } from "../model/job-spec.ts";
@@ -31,7 +32,8 @@ export async function assignmentsOf(
   const assignments: TaskAssignment[] = [];
   for (const { record, state, spec } of wanted) {
     // A task that runs needs nothing more, and its agent would stop it if it were not listed.
-    const hasStarted = state.tasks.at(-1)?.startedAt !== undefined;
+    const mayHaveRun = isRestored({ record, state });
+    const hasStarted = mayHaveRun || state.tasks.at(-1)?.startedAt !== undefined;
     const found = secretsOf(record.namespace, spec.secrets ?? []);
     if ("missing" in found && !hasStarted) {
       await failStart(fleet, record, state, `${found.missing}; set it with ${found.help}`);
@@ -54,7 +56,7 @@ export async function assignmentsOf(
       ...identityOf(record, state),
       disconnectToleranceSeconds: spec.disconnectToleranceSeconds,
       ...(successors && successors.get(record) !== "otherNode" && { isKept: true }),
-      ...(isLate && { isLate }),
+      ...((isLate || mayHaveRun) && { isLate: true }),
       ...(isDeadlineNear && { isDeadlineNear }),
       work: containerOf(record, spec, { secrets, variables, existingClaims: existing }),
     });

@@ -18,6 +18,7 @@ import { insertRows, unqualified } from "../db/rows.ts";
 import { CONTAINER_RUN } from "../db/tables.ts";
 import { storeReportedOutput } from "../jobs/logs.ts";
 import { jobsOfTasks } from "../jobs/lookup.ts";
+import { consideringRestore } from "../jobs/restored.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, parseTaskId } from "../model/job-ids.ts";
 import { demandOf } from "../model/job-spec.ts";
@@ -122,8 +123,10 @@ async function transitionsOf(fleet: Fleet, node: string, reports: readonly TaskR
     try {
       const state = readJob(record);
       const task = state.tasks[index];
-      // A node may report only its own tasks.
-      if (task?.nodeId !== node) return [];
+      if (task === undefined) return [];
+      // A node may report only its own tasks. A restore fails those whose node it does not know.
+      const isUnplaced = task.nodeId === undefined && task.failureReason === "unknown";
+      if (task.nodeId !== node && !isUnplaced) return [];
       if (taskReport.status === "running" && task.startedAt === undefined) {
         const attempt = index + 1;
         const text = `runs on node ${node}${attempt === 1 ? "" : `, attempt ${attempt}`}`;
@@ -133,7 +136,7 @@ async function transitionsOf(fleet: Fleet, node: string, reports: readonly TaskR
       const isNodeError = taskReport.status === "failed" && taskReport.reason === "engineError";
       const cause = isNodeError && task.startedAt === undefined ? { isWorkerError: true } : {};
       const reported = { type: "taskReported", taskId: task.id, at, ...taskReport, ...cause };
-      const event = parseJobEvent(reported);
+      const event = consideringRestore({ record, state }, parseJobEvent(reported));
       const endsAttempt = isTerminalTask(taskReport.status) && !isTerminalTask(task.actualStatus);
       const deadlines = endsAttempt ? deadlinesUntil({ record, state }, at) : [];
       return [{ report, deadlines, transition: { record, state, event } }];

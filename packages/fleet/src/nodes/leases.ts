@@ -1,6 +1,7 @@
 import { currentTask } from "@mesh/jobs";
 import type { JobTransition, StoredJob } from "@mesh/scheduler/control-plane";
 import type { NodeRecord } from "../db/tables.ts";
+import { consideringRestore } from "../jobs/restored.ts";
 import type { Fleet, Leases } from "../model/fleet.ts";
 import { specOfRecord } from "../model/job-spec.ts";
 import { type AssignedJob, deadlinesUntil } from "./deadlines.ts";
@@ -190,5 +191,5 @@ export async function abandonTasks(
 function lossOf(job: AssignedJob, at: number, message?: string): readonly JobTransition[] {
   const report = { status: "failed", reason: "nodeLost", message } as const;
   const event = { type: "taskReported", taskId: currentTask(job.state).id, at, ...report } as const;
-  return [...deadlinesUntil(job, at), { ...job, event }];
+  return [...deadlinesUntil(job, at), { ...job, event: consideringRestore(job, event) }];
 }

@@ -110,7 +110,7 @@ export async function resumeLostTasks(
     // A Job that has given its name to a newer one was replaced by a person.
     if (record.scheduleUid === undefined && record.id.includes(".")) continue;
     if (!(await fleet.scheduler.jobs.resumeLost(record, { node, index }))) continue;
-    const text = `has not failed after all: its attempt went on while node ${node} was lost`;
+    const text = `has not failed after all: its attempt went on at node ${node}`;
     fleet.feed.emit(jobEvent(record, "attempt.resumed", text, { node }));
     resumed.push(taskId);
   }

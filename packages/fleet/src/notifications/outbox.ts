@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { explainReason, type OutcomeReason, parseScheduleState } from "@mesh/concurrency";
 import { explainFailure, explainJobReason, type JobState } from "@mesh/jobs";
+import { explainNoRetry } from "@mesh/jobs/internal";
 import { type Columns, keyText } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";
 import { fromRow, selectList } from "../db/rows.ts";
@@ -142,10 +143,9 @@ async function failureOf(fleet: Fleet, state: JobState, output?: string): Promis
     message: redact(message, values),
   });
   const printed = output !== undefined && isComplete ? redact(output, values) : undefined;
-  const hadNoRetry = job.reason === "backoffLimit" && tasks.length === 1;
   // After the Job's own deadline, the exit code only shows how the container was stopped.
   const parts = [
-    job.reason && !hadNoRetry && explainJobReason(job.reason),
+    explainNoRetry(state),
     job.reason !== "deadlineExceeded" && cause,
     // Where Mesh knows the reason, such as the memory limit, the output does not.
     job.reason !== "deadlineExceeded" && !failureReason && errorLine(printed ?? ""),

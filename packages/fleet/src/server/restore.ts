@@ -7,6 +7,7 @@ import { systemZones } from "@mesh/zones";
 import { DatabaseSync } from "@photostructure/sqlite";
 import { databaseFileOf, earlierCopyOf } from "../db/data-dir.ts";
 import { isStartError, StartError } from "../errors/start-error.ts";
+import { holdRestoredJobs } from "../jobs/restored.ts";
 import { holdRestoredNodes } from "../nodes/hold.ts";
 import { format1FileOf, lockFormat1 } from "../upgrade/format1-file.ts";
 import type { ServerConfig } from "./config.ts";
@@ -132,8 +133,8 @@ async function check(copy: string, backup: string): Promise<void> {
 }
 
 /**
- * Holds the nodes' modules, and skips every occurrence up to now unless `catchUp` is set. Returns
- * the number of schedules.
+ * Holds the nodes' modules and the active Jobs, and skips every occurrence up to now unless
+ * `catchUp` is set. Returns the number of schedules.
  */
 async function settle(
   store: Store,
@@ -147,6 +148,7 @@ async function settle(
   });
   try {
     await holdRestoredNodes(fleet);
+    await holdRestoredJobs(fleet);
     return catchUp ? 0 : await fleet.scheduler.schedules.skipToNow();
   } finally {
     await fleet.stop();

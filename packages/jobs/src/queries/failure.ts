@@ -2,6 +2,7 @@ import { checkObject, checkString } from "@mesh/input";
 import type { IgnoredReason } from "../model/event.ts";
 import type { FailureReason, JobReason, JobState } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
+import { ruleFor } from "../policy/retry.ts";
 
 const explanations: Readonly<Record<JobReason | FailureReason | IgnoredReason, string>> = {
   backoffLimit: "the retry limit was reached",
@@ -31,6 +32,14 @@ export function failureReasonOf(state: JobState<JobPolicy>): FailureReason | und
   const { job, tasks } = checkObject(state, "state");
   if (job.reason === "deadlineExceeded") return job.reason;
   return [...tasks].reverse().find(({ exitCode }) => exitCode !== undefined)?.failureReason;
+}
+
+/** Why a failed Job was not retried, unless it had no retries, or the report of its end says so. */
+export function explainNoRetry({ job, tasks }: JobState<JobPolicy>): string | undefined {
+  const hadNoRetry = job.reason === "backoffLimit" && tasks.length === 1;
+  const rule = ruleFor(job.spec, tasks.at(-1) ?? {});
+  const wasPermanent = job.reason === "failurePolicy" && rule?.action !== "Fail";
+  return hadNoRetry || wasPermanent ? undefined : job.reason && explainJobReason(job.reason);
 }
 
 /**

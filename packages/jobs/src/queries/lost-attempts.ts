@@ -69,16 +69,23 @@ export function isRetriedIfLost({ job }: JobState<JobPolicy>, at: Instant): bool
 /**
  * Undoes the failure of a Job whose last attempt was declared lost, and went on after all. The Job
  * is as it was before the loss. `undefined` if the Job has ended in another way, or is deleted.
+ * An attempt that a restore has failed without knowing its node counts as lost, and gets `nodeId`.
  */
-export function withoutLoss<S extends JobPolicy>(state: JobState<S>): Transition<S> | undefined {
+export function withoutLoss<S extends JobPolicy>(
+  state: JobState<S>,
+  nodeId: string,
+): Transition<S> | undefined {
   const { reason: _reason, completedAt: _completedAt, lastExitCode: _code, ...job } = state.job;
   const lost = currentTask(state);
   const mayResume = job.status === "failed" && job.deletedAt === undefined;
-  if (!mayResume || !isLost(lost) || lost.desiredStatus === "removed") return undefined;
+  const isUnplaced = lost.failureReason === "unknown" && lost.nodeId === undefined;
+  if (!mayResume || !(isUnplaced || isLost(lost)) || lost.desiredStatus === "removed")
+    return undefined;
   const hasStarted = lost.startedAt !== undefined;
   const updatedAt = lost.startedAt ?? lost.createdAt;
   const task = copyLiveTask(lost);
   task.actualStatus = hasStarted ? "running" : "assigned";
+  task.nodeId = nodeId;
   task.updatedAt = updatedAt;
   const lastExitCode = state.tasks.at(-2)?.exitCode;
   const before = { updatedAt, ...(lastExitCode !== undefined && { lastExitCode }) };

@@ -4,7 +4,14 @@ import { applyDeadlines, applyRetention, type ExemptJobs } from "../jobs/mainten
 import { latestRunKeys } from "../jobs/retention.ts";
 import { sendEvents } from "../jobs/transitions.ts";
 import { earliest } from "../model/collections.ts";
-import { factsOf, newRecord, readJob, type WorkSpec, type WorkState } from "../model/job-state.ts";
+import {
+  factsOf,
+  newRecord,
+  type RunFacts,
+  readJob,
+  type WorkSpec,
+  type WorkState,
+} from "../model/job-state.ts";
 import * as phase from "../model/phase.ts";
 import { type JobKey, type JobRecord, type JobWrite, keyText } from "../model/records.ts";
 import { runKeysOf } from "../model/schedule.ts";
@@ -32,6 +39,10 @@ export interface JobOperations {
   list(filter: JobFilter): Promise<readonly StoredJob[]>;
   /** Exempts a Job from `keepDays`, but not from its own TTL, or ends that exemption. */
   setKept(job: StoredJob, isKept: boolean): Promise<void>;
+  /** Lists the keys of all pending and running Jobs. */
+  unfinishedKeys(): Promise<readonly JobKey[]>;
+  /** Sets the Job's `restoredTaskId`. */
+  markRestored(job: StoredJob, taskId: string): Promise<void>;
   /** Returns those of the Jobs that retention keeps as latest runs, or because of `setKept`. */
   latestRuns(jobs: readonly StoredJob[]): Promise<readonly StoredJob[]>;
   /** Lists the ids next to a name, nearest first. */
@@ -83,6 +94,10 @@ export function jobOperations(
 ): JobOperations {
   const { store } = runtime;
   const load = async (keys: readonly JobKey[]) => (keys.length === 0 ? [] : store.loadJobs(keys));
+  const setFacts = async (job: StoredJob, facts: RunFacts): Promise<void> => {
+    const run = JSON.stringify({ ...factsOf(job), ...facts });
+    await sql.query(sql.setJobFacts, [job.namespace, job.id, job.run ?? "", run]);
+  };
   return {
     insert,
     replace,
@@ -92,10 +107,9 @@ export function jobOperations(
       return load(await sql.query<JobKey>(sql.renamedJobKeys, [namespace, `${id}.`, `${id}/`]));
     },
     list: (filter) => store.listJobs(filter),
-    async setKept(job, isKept) {
-      const run = JSON.stringify({ ...factsOf(job), isKept: isKept || undefined });
-      await sql.query(sql.setJobFacts, [job.namespace, job.id, job.run ?? "", run]);
-    },
+    setKept: (job, isKept) => setFacts(job, { isKept: isKept || undefined }),
+    unfinishedKeys: () => sql.query(sql.unfinishedJobKeys, []),
+    markRestored: (job, restoredTaskId) => setFacts(job, { restoredTaskId }),
     async latestRuns(jobs) {
       const latest = await latestRunKeys(runtime, jobs);
       return jobs.filter((job) => latest.has(keyText(job)));
@@ -108,8 +122,8 @@ export function jobOperations(
     transition: (transitions) => sendEvents(runtime, transitions),
     async resumeLost(job, { node, index }) {
       const { tasks } = readJob(job);
-      const isLast = index === tasks.length - 1 && tasks[index]?.nodeId === node;
-      const write = isLast ? resumingWrite(job, runtime.retention, store.now()) : undefined;
+      const isLast = index === tasks.length - 1 && (tasks[index]?.nodeId ?? node) === node;
+      const write = isLast ? resumingWrite(job, node, runtime.retention, store.now()) : undefined;
       return write !== undefined && saveAsActive(store, write);
     },
     async purge(job) {

@@ -50,6 +50,8 @@ function jobStatements({ table, rows, bytewise }: SqlDialect) {
     setJobFacts: `update ${jobs} set run = $4
       where namespace = $1 and id = $2 and coalesce(run, '') = $3`,
 
+    unfinishedJobKeys: `select namespace, id from ${jobs} where status in ('pending', 'running')`,
+
     /** $1 workers. */
     anyJobOfWorkers: `select i."value" as worker,
         (select j.id from ${jobs} j

@@ -73,6 +73,8 @@ export interface RunFacts {
   readonly failure?: FailureReport | undefined;
   /** A control plane keeps the Job beyond `keepDays`, unless it has a TTL of its own. */
   readonly isKept?: true | undefined;
+  /** The attempt that was active in a backup which a control plane has restored. */
+  readonly restoredTaskId?: string | undefined;
 }
 
 /** Which call of `children` has created a Job. The parent is in the same namespace. */

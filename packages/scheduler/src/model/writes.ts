@@ -173,13 +173,13 @@ export function retryWrite(
 /** The write that gives a Job which failed as lost back to its remote worker, if it may resume. */
 export function resumingWrite(
   before: JobRecord,
+  worker: string,
   retention: Retention,
   now: Instant,
 ): JobWrite | undefined {
-  const step = withoutLoss(readJob(before));
+  const step = withoutLoss(readJob(before), worker);
   const write = step && reopeningWrite(before, step, retention, now);
   if (!step?.state || !write?.next) return undefined;
-  const worker = currentTask(step.state).nodeId;
   return { ...write, next: { ...write.next, worker, dueAt: remoteMark("assigned") } };
 }
 
