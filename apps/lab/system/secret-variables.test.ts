@@ -78,7 +78,7 @@ onEngine("a secret as a variable", () => {
     writeFileSync(file, JSON.stringify(cronJob));
     const changes = [await world.mesh("diff", "-f", file), await world.mesh("apply", "-f", file)];
     const { stdout } = await world.mesh("describe", "cronjob", "nightly");
-    expect(stdout).toMatch(/^limits +cpu 100m, memory 128Mi$/m);
+    expect(stdout).toMatch(/^limits +cpu none, memory none$/m);
     expect(stdout).toContain("$DB_PASSWORD from db/password");
     const views = [
       changes,

@@ -226,18 +226,18 @@ export const JOB_WORDS: Readonly<Record<string, MapWords>> = {
     cpu: { ...quantities.cpu, default: "100m" },
     memory: { ...quantities.memory, default: "128Mi" },
     limits: {
-      description: "The container's resource limits. An absent limit equals the request.",
+      description: "The container's limits. An absent one equals the request, if that is set.",
       examples: [{ cpu: "none", memory: "1Gi" }],
     },
   },
   limits: {
     cpu: {
-      description: "The cpu limit, or none if the host sets no maximum.",
+      description: "The cpu limit, or none for all that the host allows.",
       examples: ["2", "none"],
       pattern: `^none$|${QUANTITY}`,
     },
     memory: {
-      description: "The memory limit, or none if the host sets no maximum.",
+      description: "The memory limit, or none for all that the host allows.",
       examples: ["1Gi", "none"],
       pattern: `^none$|${QUANTITY}`,
     },

@@ -63,7 +63,7 @@ export const WORDS: Readonly<Record<string, MapWords>> = {
     },
     resources: {
       ...resources,
-      description: `${resources.description} The host sets the defaults.`,
+      description: `${resources.description} Only the host's maximum limits an absent one.`,
     },
     "run-once": {
       description:

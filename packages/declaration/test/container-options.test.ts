@@ -53,14 +53,15 @@ it.each([
 });
 
 it.each([
-  [{}, limits({ cpu: "0.1" }), []],
+  [{}, limits({ cpu: "0.1" }), [["resources.limits.cpu", "none", "0.1"]]],
   [{ resources: { cpu: "2" } }, limits({ cpu: "2000m" }, { cpu: "2" }), []],
-  [{}, limits({ cpu: "none" }), [["resources.limits.cpu", "100m", "none"]]],
-  [limits({ memory: "1Gi" }), {}, [["resources.limits.memory", "1Gi", "128Mi"]]],
+  [{ resources: { cpu: "2" } }, { resources: { cpu: "1" } }, [["resources.cpu", "2", "1"]]],
+  [{}, limits({ cpu: "none" }), []],
+  [limits({ memory: "1Gi" }), {}, [["resources.limits.memory", "1Gi", "none"]]],
+  [{ resources: { memory: "128Mi" } }, {}, [["resources.limits.memory", "128Mi", "none"]]],
   [{}, { entrypoint: [] }, [["entrypoint", undefined, []]]],
 ])("from %j to %j the changes are %j", (was, is, expected) => {
-  const { changes } = compareManifests(parseManifest(job(was)), parseManifest(job(is)));
-  expect(changes.map(({ path, before, after }) => [path.join("."), before, after])).toEqual(
-    expected,
-  );
+  const { changes, before } = compareManifests(parseManifest(job(was)), parseManifest(job(is)));
+  expect(compareManifests(parseManifest(job(was)), before).changes).toEqual([]);
+  expect(changes.map((one) => [one.path.join("."), one.before, one.after])).toEqual(expected);
 });

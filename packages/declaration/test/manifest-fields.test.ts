@@ -250,8 +250,16 @@ describe("Jobs", () => {
       const { state } = createJob(spec, { jobId: "j1", namespace: "default", now: 0 });
       return state?.job.spec.resources;
     };
-    expect(resources({})).toEqual({ cpu: "100m", memory: "128Mi" });
-    expect(resources({ resources: { cpu: "500m" } })).toEqual({ cpu: "500m", memory: "128Mi" });
+    expect(resources({})).toEqual({
+      cpu: "100m",
+      memory: "128Mi",
+      limits: { cpu: "none", memory: "none" },
+    });
+    expect(resources({ resources: { cpu: "500m" } })).toEqual({
+      cpu: "500m",
+      memory: "128Mi",
+      limits: { memory: "none" },
+    });
   });
 
   it("quantities are strings, and one field sets request and limit (J1)", () => {

@@ -113,7 +113,6 @@ async function runEachKind(credentials: RegistryCredentials, guarded: string) {
       labels: {},
       capacity: { cpuMillicores: 1000, memoryBytes: 1024 ** 3 },
       bound: defaultBound("n1"),
-      allowsNoLimit: { cpu: true, memory: true },
       defaults: { cpuMillicores: 500, memoryBytes: 64 * 1024 * 1024, pids: 32 },
       output: { wholeCharacters: 1000, charactersPerSecond: 1000 },
       stopGraceSeconds: 1,

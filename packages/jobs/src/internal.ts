@@ -3,7 +3,14 @@
 
 export { awaitsFirstStart, rescheduleJob } from "./lifecycle/reschedule.ts";
 export { firstStartsOf } from "./model/job.ts";
-export { backoffLimitOf } from "./model/spec.ts";
+export {
+  backoffLimitOf,
+  DEFAULT_REQUESTS,
+  limitOf,
+  RESOURCE_KINDS,
+  type ResourceKind,
+  withDefaultRequests,
+} from "./model/spec.ts";
 export { fitText, MAX_MESSAGE_BYTES, wholeMs } from "./parse/bounds.ts";
 export {
   attemptDeadlineOf,

@@ -36,7 +36,7 @@ describe("a new Job", () => {
         name: "atlas-report",
         image: "busybox:1.36",
         backoffLimit: 0,
-        resources: { cpu: "100m", memory: "128Mi" },
+        resources: { cpu: "100m", memory: "128Mi", limits: { cpu: "none", memory: "none" } },
       },
       status: "pending",
       attempts: 1,
@@ -63,20 +63,25 @@ describe("a new Job", () => {
     expect(createJob({ name: "a" }, context).state.job.taskIds).toEqual(["j1-1"]);
   });
 
-  it("has 100m and 128Mi where its container asks for nothing else (J1)", () => {
-    expect(atlas().job.spec.resources).toEqual({ cpu: "100m", memory: "128Mi" });
-    expect(atlas({ resources: { cpu: "500m" } }).job.spec.resources).toEqual({
-      cpu: "500m",
-      memory: "128Mi",
-    });
-    expect(atlas({ resources: { memory: "1Gi" } }).job.spec.resources).toEqual({
-      cpu: "100m",
-      memory: "1Gi",
-    });
-    expect(atlas({ resources: { cpu: undefined } }).job.spec.resources).toEqual({
-      cpu: "100m",
-      memory: "128Mi",
-    });
+  it.each([
+    [undefined, { cpu: "100m", memory: "128Mi", limits: { cpu: "none", memory: "none" } }],
+    [{ cpu: undefined }, { cpu: "100m", memory: "128Mi", limits: { cpu: "none", memory: "none" } }],
+    [{ cpu: "500m" }, { cpu: "500m", memory: "128Mi", limits: { memory: "none" } }],
+    [{ memory: "1Gi" }, { cpu: "100m", memory: "1Gi", limits: { cpu: "none" } }],
+    [
+      { limits: { cpu: "2" } },
+      { cpu: "100m", memory: "128Mi", limits: { cpu: "2", memory: "none" } },
+    ],
+    [
+      { cpu: "100m", memory: "128Mi" },
+      { cpu: "100m", memory: "128Mi" },
+    ],
+  ])("requests the defaults for what %j omits, without a limit (J1)", (resources, filled) => {
+    expect(atlas({ resources }).job.spec.resources).toEqual(filled);
+    expect(atlas({ resources: filled }).job.spec.resources).toEqual(filled);
+  });
+
+  it("has no retry by default, and resources only with an image (J1)", () => {
     expect(atlas({ backoffLimit: undefined }).job.spec.backoffLimit).toBe(0);
     expect(createJob({ name: "a" }, context).state.job.spec).toEqual({
       name: "a",

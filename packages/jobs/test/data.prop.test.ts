@@ -104,7 +104,7 @@ describe("what is parsed", () => {
         const { resources: given, ...rest } = spec;
         const backoffLimit = (spec.backoff?.kind ?? "None") === "None" ? 0 : 3;
         expect(kept).toEqual({ backoffLimit, ...rest });
-        expect(resources).toEqual({ cpu: "100m", memory: "128Mi", ...given });
+        expect(resources).toMatchObject({ cpu: "100m", memory: "128Mi", ...given });
       }),
     );
   });

@@ -1,4 +1,5 @@
 import { type JobTemplate, safeParseQuantity } from "@mesh/declaration";
+import { DEFAULT_REQUESTS } from "@mesh/jobs/internal";
 import { expandVariables } from "./expansion.ts";
 import type { FieldReader } from "./field-reader.ts";
 import { type FindConfigMap, variablesOf, warnOfSecretsIn } from "./from-environment.ts";
@@ -78,11 +79,13 @@ function resourcesOf(container: FieldReader): Pick<JobTemplate, "resources"> {
   for (const kind of ["cpu", "memory"] as const) {
     const limit = amountOf(kind, given.limits);
     const request = amountOf(kind, given.requests) ?? limit;
-    if (request !== undefined) requests[kind] = request;
-    if (limit === undefined || limit !== request) limits[kind] = limit ?? "none";
+    const isDefault = request === undefined || (!limit && request === DEFAULT_REQUESTS[kind]);
+    if (isDefault) continue;
+    requests[kind] = request;
+    if (limit !== request) limits[kind] = limit ?? "none";
   }
   if (Object.keys(limits).length > 0) return { resources: { ...requests, limits } };
-  return requests.cpu === "100m" && requests.memory === "128Mi" ? {} : { resources: requests };
+  return Object.keys(requests).length === 0 ? {} : { resources: requests };
 }
 
 function amountOf(kind: "cpu" | "memory", amounts: FieldReader): string | undefined {

@@ -1,5 +1,5 @@
 import { type JobManifest, type JobTemplate, parseImageReference } from "@mesh/declaration";
-import { backoffLimitOf } from "@mesh/jobs/internal";
+import { backoffLimitOf, withDefaultRequests } from "@mesh/jobs/internal";
 import { mayCorrect } from "./immutable.ts";
 import { checkMounts } from "./mounts.ts";
 import {
@@ -145,11 +145,7 @@ function workOf(reporter: Reporter, path: Path, owner: Owner, template: JobTempl
       ...(secretFiles === undefined ? [] : [variable("MESH_SECRETS", "/run/secrets")]),
     ],
     disconnectToleranceSeconds: template.disconnectToleranceSeconds,
-    resources: {
-      ...resources,
-      cpu: resources?.cpu ?? "100m",
-      memory: resources?.memory ?? "128Mi",
-    },
+    resources: withDefaultRequests(resources),
     volumes: present.flatMap(({ volume }) => volume ?? []),
     mounts: present.map(({ mount }) => mount),
     placement,

@@ -1,4 +1,5 @@
 import type { JobTemplate } from "@mesh/declaration";
+import { limitOf } from "@mesh/jobs/internal";
 import { escapeExpansion } from "./expansion.ts";
 
 /** The user id and group id with which a pod runs. */
@@ -111,7 +112,7 @@ function resourcesOf(resources: Work["resources"]): object {
     const request = resources[kind];
     if (request === undefined) continue;
     requests[kind] = request;
-    const limit = resources.limits?.[kind] ?? request;
+    const limit = limitOf(resources, kind);
     if (limit !== "none") limits[kind] = limit;
   }
   if (Object.keys(requests).length === 0) return {};

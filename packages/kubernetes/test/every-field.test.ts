@@ -32,7 +32,7 @@ const TEMPLATE: Changes = {
   "resources.cpu": [undefined, "2"],
   "resources.memory": [undefined, "1Gi"],
   "resources.limits.cpu": [undefined, "2"],
-  "resources.limits.memory": [undefined, "none"],
+  "resources.limits.memory": [undefined, "1Gi"],
   "secrets.0.name": ["a", "b", SECRET],
   "secrets.0.key": [undefined, "b", SECRET],
   "secrets.0.file": [undefined, "b", SECRET],

@@ -41,7 +41,6 @@ describe("fromKubernetes", () => {
         failedJobsHistoryLimit: 1,
         jobTemplate: {
           image: "busybox:1.36",
-          resources: { limits: { cpu: "none", memory: "none" } },
           backoffLimit: 6,
           backoff: { kind: "Exponential", delaySeconds: 10, factor: 2, maxSeconds: 360 },
         },

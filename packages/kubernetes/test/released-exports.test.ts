@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { parseManifest } from "@mesh/declaration";
+import { type Manifest, parseManifest } from "@mesh/declaration";
 import { expect, it } from "vitest";
 import { type KubernetesObject, type KubernetesOptions, toKubernetes } from "../src/index.ts";
 import { at } from "./manifests.ts";
@@ -22,7 +22,16 @@ function fixedPart({ kind, metadata, spec }: KubernetesObject): object {
   return { kind, name: metadata.name, fixed: kind === "Job" ? spec : at(spec, "selector") };
 }
 
+/** The upgrade step for a one-off Job: that release limited it to the default requests. */
+function withReleasedLimits(manifest: Manifest): Manifest {
+  if (manifest.kind !== "Job") return manifest;
+  return { ...manifest, resources: { cpu: "100m", memory: "128Mi", ...manifest.resources } };
+}
+
 it.each(RELEASED)("the export of $title applies over the released one", (released) => {
-  const { objects } = toKubernetes(parseManifest(released.manifest), released.options);
+  const { objects } = toKubernetes(
+    withReleasedLimits(parseManifest(released.manifest)),
+    released.options,
+  );
   expect(objects.map(fixedPart)).toEqual(released.objects.map(fixedPart));
 });

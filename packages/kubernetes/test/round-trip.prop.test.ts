@@ -10,6 +10,7 @@ import { cronJobManifests, jobManifests } from "@mesh/declaration/testing";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { fromKubernetes, toKubernetes } from "../src/index.ts";
+import { at } from "./manifests.ts";
 
 type FailureRule = NonNullable<JobTemplate["failurePolicy"]>["rules"][number];
 
@@ -18,8 +19,8 @@ function knownToBoth(template: JobTemplate): JobTemplate {
   const backoffLimit =
     template.backoffLimit ?? ((template.backoff?.kind ?? "None") === "None" ? 0 : 3);
   const { resources = {}, command, environment, secrets, placement } = template;
-  const cpu = parseQuantity(resources.cpu ?? "100m", "cpu").canonical;
-  const memory = parseQuantity(resources.memory ?? "128Mi", "memory").canonical;
+  const cpu = resources.cpu && parseQuantity(resources.cpu, "cpu").canonical;
+  const memory = resources.memory && parseQuantity(resources.memory, "memory").canonical;
   const backoff = { kind: "Exponential", delaySeconds: 10, factor: 2, maxSeconds: 360 } as const;
   const claims = template.volumeClaims?.map(({ readOnly, ...claim }) =>
     readOnly === true ? { ...claim, readOnly } : claim,
@@ -29,7 +30,7 @@ function knownToBoth(template: JobTemplate): JobTemplate {
     image: parseImageReference(template.image).canonical,
     command,
     environment,
-    resources: cpu === "100m" && memory === "128Mi" ? undefined : { cpu, memory },
+    resources: (cpu ?? memory) ? present({ cpu, memory }) : undefined,
     secrets: secrets?.map(({ name, key = "value", file = name }) => ({
       name,
       ...(key === "value" ? {} : { key }),
@@ -89,6 +90,25 @@ describe("to Kubernetes and back", () => {
   const job = jobManifests().map(
     ({ kind, name, ...template }): JobManifest => ({ kind, name, ...knownToBoth(template) }),
   );
+  it.each([
+    [undefined, undefined],
+    [{ cpu: "500m" }, { cpu: "500m" }],
+    [{ memory: "1Gi" }, { memory: "1Gi" }],
+    [
+      { cpu: "100m", memory: "128Mi" },
+      { cpu: "100m", memory: "128Mi" },
+    ],
+  ])("the resources %j limit only what they name, and come back", (resources, limits) => {
+    const manifest = { kind: "Job", name: "a", image: "example.org/a:1", resources } as const;
+    const [object] = toKubernetes(manifest).objects;
+    const requests = { cpu: "100m", memory: "128Mi", ...resources };
+    const [container] = at(object, "spec", "template", "spec", "containers") as {
+      resources: object;
+    }[];
+    expect(container?.resources).toEqual({ requests, limits });
+    expect(fromKubernetes(object)[0]?.manifests).toEqual([manifest]);
+  });
+
   it("keeps the entrypoint, limits, pull policy and disconnect tolerance", () => {
     const limits = fc.constantFrom(
       { cpu: "none" },
@@ -101,7 +121,7 @@ describe("to Kubernetes and back", () => {
         command: fc.constant(["run"]),
         imagePullPolicy: fc.constantFrom("Always", "IfNotPresent", "Never"),
         disconnectToleranceSeconds: fc.integer({ min: 1, max: 86_400 }),
-        resources: limits.map((one) => ({ cpu: "100m", memory: "128Mi", limits: one })),
+        resources: limits.map((one) => ({ cpu: "200m", memory: "256Mi", limits: one })),
       },
       { requiredKeys: [] },
     );

@@ -25,7 +25,6 @@ describe("a Job", () => {
           image: IMAGE,
           resources: {
             requests: { cpu: "100m", memory: "128Mi" },
-            limits: { cpu: "100m", memory: "128Mi" },
           },
           securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ["ALL"] } },
         },

@@ -52,11 +52,18 @@ export function missingOffer({ offers }: NodeState, { needs }: PendingTask): str
   return needs?.find((need) => !offers?.includes(need));
 }
 
+/** Whether the task constrains one of the node's selectors, or the node has none. */
+export function selects({ placement = [] }: PendingTask, { selectors }: NodeState): boolean {
+  if (selectors === undefined) return true;
+  return placement.some(({ key, operator }) => operator === "equals" && selectors.includes(key));
+}
+
 /** Whether the node could take the task if it had room, and no claim were bound elsewhere. */
 export function suits(node: NodeState, task: PendingTask): boolean {
   const { placement = [] } = task;
   const isOffered = missingOffer(node, task) === undefined;
-  return node.isReady && isOffered && placement.every((constraint) => satisfies(node, constraint));
+  const isAllowed = placement.every((constraint) => satisfies(node, constraint));
+  return node.isReady && isOffered && isAllowed && selects(task, node);
 }
 
 export function labelOf({ labels }: NodeState, key: string): string | undefined {

@@ -39,6 +39,8 @@ export interface NodeState {
   readonly used: Capacity;
   /** What tasks can name in `needs`. */
   readonly offers?: readonly string[] | undefined;
+  /** If present, the node takes only tasks with an `equals` constraint on one of these labels. */
+  readonly selectors?: readonly string[] | undefined;
   /** The names of the volume claims that are bound to this node. */
   readonly claims?: readonly string[] | undefined;
 }

@@ -1,10 +1,11 @@
-import { type Allocation, labelOf, missingOffer, satisfies } from "./allocation.ts";
+import { type Allocation, labelOf, missingOffer, satisfies, selects } from "./allocation.ts";
 import type { Capacity, NodeState, PendingTask } from "./node.ts";
 import type { UnplacedReason } from "./unplaced.ts";
 
 type Count<R extends UnplacedReason> = { -readonly [K in keyof R]: R[K] };
 type Elsewhere = Count<Extract<UnplacedReason, { reason: "claimElsewhere" }>>;
 type NotOffered = Count<Extract<UnplacedReason, { reason: "notOffered" }>>;
+type NotSelected = Count<Extract<UnplacedReason, { reason: "notSelected" }>>;
 type Label = Count<Extract<UnplacedReason, { reason: "label" }>>;
 
 /** Why the nodes cannot take the task. Each node is counted once, for the first reason it has. */
@@ -13,6 +14,7 @@ export function obstaclesTo(allocation: Allocation, task: PendingTask): readonly
   const counts = { notReady: 0, cpu: 0, memory: 0 };
   const elsewhere = new Map<string, Elsewhere>();
   const notOffered = new Map<string, NotOffered>();
+  const notSelected = new Map<string, NotSelected>();
   const labels = new Map<string, Label>();
   for (const [position, node] of allocation.nodes.entries()) {
     if (!node.isReady) {
@@ -36,6 +38,12 @@ export function obstaclesTo(allocation: Allocation, task: PendingTask): readonly
       count(labels, place, { reason: "label", nodes: 0, key, ...known });
       continue;
     }
+    if (!selects(task, node)) {
+      const [key = ""] = node.selectors ?? [];
+      const selector = `${key}=${labelOf(node, key)}`;
+      count(notSelected, selector, { reason: "notSelected", nodes: 0, selector });
+      continue;
+    }
     const need = missingOffer(node, task);
     if (need !== undefined) {
       count(notOffered, need, { reason: "notOffered", nodes: 0, need });
@@ -49,6 +57,7 @@ export function obstaclesTo(allocation: Allocation, task: PendingTask): readonly
     ...some("notReady", counts.notReady),
     ...mostFirst(elsewhere),
     ...mostFirst(labels),
+    ...mostFirst(notSelected),
     ...mostFirst(notOffered),
     ...some("cpu", counts.cpu),
     ...some("memory", counts.memory),

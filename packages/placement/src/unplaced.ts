@@ -19,6 +19,8 @@ export type UnplacedReason =
       readonly key: string;
       readonly found?: string;
     }
+  /** The node takes only tasks that select it, for example with `selector`, a `key=value`. */
+  | { readonly reason: "notSelected"; readonly nodes: number; readonly selector: string }
   | { readonly reason: "notOffered"; readonly nodes: number; readonly need: string }
   /** Not enough cpu is free. */
   | { readonly reason: "cpu"; readonly nodes: number }
@@ -52,6 +54,8 @@ function explainReason(reason: UnplacedReason): string {
       return reason.found === undefined
         ? `${nodes} ${one ? "has" : "have"} no label ${reason.key}`
         : `${nodes} ${one ? "has" : "have"} ${reason.key}=${reason.found}`;
+    case "notSelected":
+      return `${nodes} ${one ? "takes" : "take"} only Jobs placed on ${reason.selector}`;
     case "notOffered":
       return `${nodes} ${one ? "does" : "do"} not offer ${reason.need}`;
     case "cpu":

@@ -31,6 +31,13 @@ export const engineSchema = v.strictObject({
 /** The label under which placement finds the `kind` of each node's engine. */
 export const ENGINE_LABEL = "mesh/engine";
 
+/** The label in which an agent lists the limits that its engine cannot enforce, as `cpu,memory`. */
+export const UNENFORCED_LABEL = "mesh/unenforced-limits";
+
+/** The limits that the engine of a node with these labels cannot enforce. */
+export const unenforcedLimitsOf = (labels: Readonly<Record<string, string>>): readonly string[] =>
+  labels[UNENFORCED_LABEL]?.split(",") ?? [];
+
 /** What the host's policy lets Jobs ask for. Only the names leave the host. */
 const offersSchema = v.strictObject({
   folders: list(v.strictObject({ name, writable: v.boolean() }), 1000),

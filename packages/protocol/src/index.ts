@@ -35,6 +35,8 @@ export {
   reportsRequestSchema,
   runRecordSchema,
   taskAssignmentSchema,
+  UNENFORCED_LABEL,
+  unenforcedLimitsOf,
 } from "./agent-link.ts";
 export type { Fetch, MeshClient } from "./client.ts";
 export { createClient } from "./client.ts";

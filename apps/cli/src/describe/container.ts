@@ -12,7 +12,10 @@ export function containerFields(template: JobTemplate, namespace: string): reado
   const { image, entrypoint, command, resources = {}, secrets = [] } = template;
   const { cpu = "100m", memory = "128Mi" } = resources;
   const requests = `cpu ${cpu}, memory ${memory}`;
-  const { cpu: cpuLimit = cpu, memory: memoryLimit = memory } = resources.limits ?? {};
+  const { cpu: cpuLimit = "none", memory: memoryLimit = "none" } = {
+    ...resources,
+    ...resources.limits,
+  };
   const limits = `cpu ${cpuLimit}, memory ${memoryLimit}`;
   const longest = command === undefined ? LONGEST_WORD : LONGEST_WRAPPER;
   const absent = entrypoint === undefined ? "the image's default" : undefined;

@@ -1,4 +1,10 @@
-import type { ClaimView, EventView, ModuleDifference, NodeView } from "@mesh/protocol";
+import {
+  type ClaimView,
+  type EventView,
+  type ModuleDifference,
+  type NodeView,
+  unenforcedLimitsOf,
+} from "@mesh/protocol";
 import { cpuText, currentText, memoryText } from "../output/columns.ts";
 import type { Column } from "../output/table.ts";
 import { fieldLines, tableLines } from "../output/table.ts";
@@ -37,6 +43,7 @@ export function nodeLines(
         ["generation", view.generation],
         ["engine", engineText(view)],
         ["Jobs run as", view.engine.kind === "raw-exec" ? USER_OF_JOBS : undefined],
+        ["cannot limit", unenforcedLimitsOf(view.labels).join(", ") || undefined],
         ["agent", view.agentVersion],
         ["zone data", view.zoneData],
         ["labels", labels.join(", ")],

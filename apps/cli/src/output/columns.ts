@@ -11,6 +11,7 @@ import type {
   RunView,
   TaskView,
 } from "@mesh/protocol";
+import { unenforcedLimitsOf } from "@mesh/protocol";
 import { exitText, jobExitText } from "./exit-text.ts";
 import type { Colour } from "./paint.ts";
 import type { Column } from "./table.ts";
@@ -119,7 +120,14 @@ export const nodeColumns = ({ now }: Reading): readonly Column<NodeView>[] => [
     colour: ({ ready }) => (ready ? "green" : "red"),
   },
   { title: "CURRENT", text: (view) => currentText(view) },
-  { title: "ENGINE", text: ({ engine }) => `${engine.kind} ${engine.version}`.trim() },
+  {
+    title: "ENGINE",
+    text: ({ engine, labels }) =>
+      [
+        `${engine.kind} ${engine.version}`.trim(),
+        ...unenforcedLimitsOf(labels).map((kind) => `no ${kind} limits`),
+      ].join(", "),
+  },
   { title: "CPU", text: ({ used, capacity }) => cpuText(used, capacity) },
   { title: "MEMORY", text: ({ used, capacity }) => memoryText(used, capacity) },
   { title: "MODULES", text: ({ modules }) => modules.join(",") },

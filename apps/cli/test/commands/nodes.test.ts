@@ -1,4 +1,4 @@
-import { AGENT_PROTOCOL, createClient } from "@mesh/protocol";
+import { AGENT_PROTOCOL, createClient, UNENFORCED_LABEL } from "@mesh/protocol";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { mesh } from "../support/mesh.ts";
 import { registerNode, runNextTask, startTestServer, type TestServer } from "../support/server.ts";
@@ -58,6 +58,20 @@ describe("mesh describe node", () => {
     });
     const { out } = await server.mesh(["describe", "node", "plain"]);
     expect(out).toMatch(/^Jobs run as +the agent's user; an unprivileged user if that is root/m);
+  });
+
+  it("names the limits that the engine cannot enforce, as the list does", async () => {
+    await server.client.register({
+      node: "pi",
+      labels: { [UNENFORCED_LABEL]: "memory" },
+      agentVersion: "test",
+      protocol: AGENT_PROTOCOL,
+      zoneData: "test",
+      capacity: { cpuMillicores: 1000, memoryBytes: 2 ** 30 },
+      engine: { kind: "docker", version: "29" },
+    });
+    expect((await server.mesh(["describe", "node", "pi"])).out).toMatch(/^cannot limit +memory$/m);
+    expect((await server.mesh(["get", "nodes"])).out).toContain("docker 29, no memory limits");
   });
 });
 

@@ -13,7 +13,8 @@ it("a Job with only an image shows the defaults that it runs with", () => {
     image: "app:1",
     command: "the image's default",
     user: "the node's unprivileged account for namespace shop, not the image's USER",
-    limits: "cpu 100m, memory 128Mi",
+    limits: "cpu none, memory none",
+    requests: "cpu 100m, memory 128Mi",
   });
 });
 

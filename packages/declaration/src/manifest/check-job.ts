@@ -1,6 +1,7 @@
 import { checkSettings, ineffectiveSettings } from "@mesh/concurrency/internal";
 import { admitSchedule, admitTimeZone } from "@mesh/cron";
 import { isPathWithin, type Path, quote } from "@mesh/input";
+import { DEFAULT_REQUESTS } from "@mesh/jobs/internal";
 import { collectFindings, type Finding, type Findings, type Problem } from "../model/finding.ts";
 import type { CronJobManifest, JobManifest, JobTemplate } from "../model/manifest.ts";
 import { checkEnvironment } from "../values/environment.ts";
@@ -12,7 +13,7 @@ import {
   MAX_SCHEDULE_NAME,
 } from "../values/names.ts";
 import { checkTarget } from "../values/paths.ts";
-import { DEFAULT_REQUESTS, memoryWarning, readQuantity } from "../values/quantity.ts";
+import { memoryWarning, readQuantity } from "../values/quantity.ts";
 import {
   checkCommand,
   checkResources,

@@ -2,7 +2,7 @@ import { defaultMissed } from "@mesh/concurrency/internal";
 import { admitSchedule, safeParseCron } from "@mesh/cron";
 import { isPlainMap, parseInstant, setOwn } from "@mesh/input";
 import type { Resources } from "@mesh/jobs";
-import { backoffLimitOf } from "@mesh/jobs/internal";
+import { backoffLimitOf, DEFAULT_REQUESTS, limitOf, RESOURCE_KINDS } from "@mesh/jobs/internal";
 import { resourceKey } from "../model/declaration.ts";
 import {
   checkParsed,
@@ -11,7 +11,7 @@ import {
   type ModuleResource,
 } from "../model/manifest.ts";
 import { safeParseImageReference } from "../values/image-reference.ts";
-import { DEFAULT_REQUESTS, safeParseQuantity } from "../values/quantity.ts";
+import { safeParseQuantity } from "../values/quantity.ts";
 
 /** A field that a new manifest changes. */
 export interface ManifestChange {
@@ -72,7 +72,6 @@ const JOB = {
   waitForBackground: false,
   backoff: { kind: "None", factor: 2, maxSeconds: 600, jitter: 0 },
   failurePolicy: { maxIgnored: 10 },
-  resources: DEFAULT_REQUESTS,
 };
 const CRONJOB = {
   timezone: "UTC",
@@ -133,8 +132,8 @@ function alignMap(changes: ManifestChange[], { before, after, defaults, path }: 
     };
     const childPath = [...path, key];
     let value: unknown;
-    if (key === "limits" && path.at(-1) === "resources") {
-      value = alignLimits(changes, was, is, childPath);
+    if (key === "resources" && defaults === JOB) {
+      value = alignResources(changes, own, childPath);
     } else if (key === "backoffLimit" && defaults === JOB) {
       value = alignBackoffLimit(changes, was, is, childPath);
     } else value = align(changes, { ...own, path: childPath });
@@ -169,21 +168,35 @@ function alignBackoffLimit(
   return canRespell ? is.backoffLimit : was.backoffLimit;
 }
 
-/** Like `align`, for the limits of two `resources`. An absent limit equals that side's request. */
-function alignLimits(
+/** Like `align`, for the `resources` of two Jobs. The default of a limit depends on each request. */
+function alignResources(
   changes: ManifestChange[],
-  was: Resources,
-  is: Resources,
+  sides: Pick<Pair, "before" | "after">,
   path: readonly string[],
 ): unknown {
+  const [was, is] = [sides.before ?? {}, sides.after ?? {}] as [Resources, Resources];
   const known = changes.length;
-  for (const kind of ["cpu", "memory"] as const) {
-    if (was.limits?.[kind] === is.limits?.[kind]) continue;
-    const before = was.limits?.[kind] ?? was[kind];
-    const after = is.limits?.[kind] ?? is[kind];
-    align(changes, { before, after, defaults: DEFAULT_REQUESTS[kind], path: [...path, kind] });
+  const requests: Record<string, string> = {};
+  const limits: Record<string, string> = {};
+  for (const kind of RESOURCE_KINDS) {
+    const pair = { before: was[kind], after: is[kind], defaults: DEFAULT_REQUESTS[kind] };
+    const request = align(changes, { ...pair, path: [...path, kind] }) as string | undefined;
+    if (request !== undefined) requests[kind] = request;
+    const [before, after] = [limitOf(was, kind), limitOf(is, kind)];
+    const limitPath = [...path, "limits", kind];
+    // A limit that only follows its request is not a second change.
+    const follows = [was, is].every((one) => one[kind] && one.limits?.[kind] === undefined);
+    if (!follows && !sameValue(before, after, limitPath)) {
+      changes.push({ path: limitPath, before, after });
+    }
+    const limit = [is.limits?.[kind], was.limits?.[kind], before].find((spelling) =>
+      sameValue(before, spelling ?? request ?? "none", limitPath),
+    );
+    if (limit !== undefined) limits[kind] = limit;
   }
-  return changes.length === known ? is.limits : was.limits;
+  if (changes.length === known) return sides.after;
+  const aligned = Object.keys(limits).length === 0 ? requests : { ...requests, limits };
+  return Object.keys(aligned).length === 0 ? undefined : aligned;
 }
 
 const fieldOf = (value: unknown, key: string): unknown =>

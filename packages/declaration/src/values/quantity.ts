@@ -280,6 +280,3 @@ function scaled(
   }
   return `${rest}${power === 0 && base === 1024n ? "" : suffix(power)}`;
 }
-
-/** What a Job requests by default. */
-export const DEFAULT_REQUESTS = { cpu: "100m", memory: "128Mi" } as const;

@@ -116,7 +116,10 @@ async function waitForChanges(
         const isFirst = known !== undefined;
         known = undefined;
         // Placement uses the node's state at the start of the poll, so a change ends the poll.
-        const isSame = takesTasks(now) === takesTasks(node) && now.offers === node.offers;
+        const isSame =
+          takesTasks(now) === takesTasks(node) &&
+          now.offers === node.offers &&
+          now.labels === node.labels;
         if (!isSame) isOver.abort();
         const isWatching = !isFirst && request.nodesVersion !== undefined;
         const nodesVersion = isWatching ? (await knownNodes(fleet)).version : request.nodesVersion;

@@ -6,7 +6,7 @@ import {
   type JobSpec,
   type JobStatus,
 } from "@mesh/jobs";
-import { decideApplication } from "@mesh/jobs/internal";
+import { DEFAULT_REQUESTS, decideApplication } from "@mesh/jobs/internal";
 import type { ApplyAnswer, JobView } from "@mesh/protocol";
 import {
   factsOf,
@@ -19,7 +19,7 @@ import { notFound } from "../admission/not-found.ts";
 import { invalid, type Refusal, refusal } from "../errors/api-error.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, retiredIdOf } from "../model/job-ids.ts";
-import { nameOf, newJob, specOfRecord } from "../model/job-spec.ts";
+import { demandOf, nameOf, newJob, specOfRecord } from "../model/job-spec.ts";
 import { jobEvent, jobView } from "../model/job-views.ts";
 import { requireNamespace } from "../resources/namespaces.ts";
 import { missingSecrets } from "../resources/secrets.ts";
@@ -97,7 +97,7 @@ export async function applyJob(
   const known = await findJob(fleet, namespace, spec.name);
   if (known !== undefined) refuseUnreadable(known);
   const before = known && ({ kind: "Job", ...specOfRecord(known) } as const);
-  const isSame = before && compareManifests(before, manifest).changes.length === 0;
+  const isSame = known && hasDefinition(known, manifest);
   const decided = decideApplication(
     known && { status: known.status as JobStatus, isSame: isSame === true },
     options,
@@ -128,6 +128,18 @@ export async function applyJob(
       throw refusal(409, "job.differs", text, help);
     }
   }
+}
+
+/**
+ * Whether the manifest describes this Job. One that 0.5.0 created has its default requests as
+ * limits. A Job is immutable, so counting that as a change would refuse its file or run it again.
+ */
+function hasDefinition(record: StoredJob, manifest: JobManifest): boolean {
+  const stored = { kind: "Job", ...specOfRecord(record) } as const;
+  const matches = (one: JobManifest): boolean => compareManifests(stored, one).changes.length === 0;
+  if (matches(manifest)) return true;
+  const resources = { ...DEFAULT_REQUESTS, ...manifest.resources };
+  return demandOf(record.work).limited.length === 0 && matches({ ...manifest, resources });
 }
 
 /** Exempts the Job from retention, in place of any earlier Job of its name. */

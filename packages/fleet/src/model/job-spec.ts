@@ -1,9 +1,10 @@
 import type { JobTemplate as ManifestTemplate } from "@mesh/declaration";
 import { createJob, type JobSpec } from "@mesh/jobs";
+import { limitOf, RESOURCE_KINDS, type ResourceKind } from "@mesh/jobs/internal";
 import type { Capacity, PlacementConstraint } from "@mesh/placement";
 import type { JobTemplate } from "@mesh/scheduler";
 import { newStoredJob, type StoredJob, type WorkSpec } from "@mesh/scheduler/control-plane";
-import { needsOf, withImpliedNeeds } from "./needs.ts";
+import { limitNeed, needsOf, withImpliedNeeds } from "./needs.ts";
 import { requestOf } from "./quantities.ts";
 
 /** What a task needs from its node. Tasks with equal demands are one kind of work. */
@@ -13,7 +14,9 @@ export interface Demand {
   readonly placement: readonly PlacementConstraint[];
   /** Names of volume claims, in order. */
   readonly claims: readonly string[];
-  /** The host folders, networks and user that the node must offer. */
+  /** The resources that have a limit. Kinds that 0.5.0 stored list none, and run on any engine. */
+  readonly limited: readonly ResourceKind[];
+  /** The host folders, networks, user and limits that the node must offer. */
   readonly needs: readonly string[];
 }
 
@@ -86,6 +89,7 @@ type EncodedDemand = readonly [
   memoryBytes: number,
   placement?: readonly (readonly [key: string, is: "=" | "!=", value: string])[],
   claims?: readonly string[],
+  limited?: readonly ResourceKind[],
 ];
 
 /** A need is encoded as a constraint on this label. Manifests cannot use it, as it has a colon. */
@@ -110,14 +114,10 @@ function kindOf(namespace: string, work: ContainerWork): string {
     ({ key, operator, value }) => [key, operator === "equals" ? "=" : "!=", value] as const,
   );
   const claims = [...new Set(volumeClaims.map(({ claim }) => claim))].sort();
-  const encoded: EncodedDemand = [
-    namespace,
-    cpuMillicores,
-    memoryBytes,
-    ...(constraints.length + claims.length > 0 ? [constraints] : []),
-    ...(claims.length > 0 ? [claims] : []),
-  ] as unknown as EncodedDemand;
-  const kind = JSON.stringify(encoded);
+  const limited = RESOURCE_KINDS.filter((kind) => limitOf(resources, kind) !== "none");
+  const lists = [constraints, claims, limited];
+  while (lists.at(-1)?.length === 0) lists.pop();
+  const kind = JSON.stringify([namespace, cpuMillicores, memoryBytes, ...lists]);
   if (kind.length <= LONGEST_KIND) return kind;
   throw new RangeError(
     "placement, volumeClaims, hostFolders and networks are too long: use fewer or shorter names",
@@ -131,14 +131,15 @@ const KNOWN_DEMANDS = 10_000;
 export function demandOf(kind: string): Demand {
   const known = demands.get(kind);
   if (known !== undefined) return known;
-  const [namespace, cpuMillicores, memoryBytes, stored = [], claims = []] = JSON.parse(
-    kind,
-  ) as EncodedDemand;
+  const [namespace, cpuMillicores, memoryBytes, stored = [], claims = [], limited = []] =
+    JSON.parse(kind) as EncodedDemand;
   const placement = stored.filter(([key, , value]) => !isAboutAgentVersion(key, value));
+  const needs = placement.flatMap(([key, , need]) => (key === NEED_KEY ? need : []));
   const demand: Demand = {
     namespace,
     request: { cpuMillicores, memoryBytes },
-    needs: withImpliedNeeds(placement.flatMap(([key, , need]) => (key === NEED_KEY ? need : []))),
+    limited,
+    needs: [...withImpliedNeeds(needs), ...limited.map(limitNeed)],
     placement: placement
       .filter(([key]) => key !== NEED_KEY)
       .map(([key, is, value]) => ({

@@ -1,4 +1,5 @@
 import { baseOf, parseScheduleState } from "@mesh/concurrency";
+import { DEFAULT_REQUESTS } from "@mesh/jobs/internal";
 import type {
   ImportedEvidence,
   ImportOperations,
@@ -82,7 +83,10 @@ export async function convertSchedules(
     let { baseAt } = row;
     try {
       baseAt = baseOf(parseScheduleState(JSON.parse(row.state)));
-      const { name: _, ...spec } = withDefaults({ ...JSON.parse(row.template), name });
+      const stored = JSON.parse(row.template);
+      // In this format, a default request was also the limit.
+      const resources = { ...DEFAULT_REQUESTS, ...stored.resources };
+      const { name: _, ...spec } = withDefaults({ ...stored, resources, name });
       template = JSON.stringify(convertSpec(namespace, spec));
     } catch (error) {
       warnings.push(`CronJob ${namespace}/${name} is unreadable: ${(error as Error).message}`);

@@ -61,7 +61,7 @@ describe("a dry run responds as an apply does, and changes nothing (S5, S6)", ()
     const respelled = { ...hourly, schedule: "*/60 * * * *" };
     expect((await mesh.applyCronJob("default", respelled)).outcome).toBe("unchanged");
     await mesh.applyJob("default", job);
-    const filled = { ...job, backoffLimit: 0, resources: { cpu: "0.1" } };
+    const filled = { ...job, backoffLimit: 0, resources: { cpu: "0.1", limits: { cpu: "none" } } };
     expect((await mesh.applyJob("default", filled)).outcome).toBe("unchanged");
   });
 

@@ -32,11 +32,7 @@ describe("an agent", () => {
     [{ imagePullPolicy: "Never" }, { imagePullPolicy: "Never" }],
     [
       { resources: { limits: { cpu: "none" } } },
-      { cpuMillicores: 100, limits: { cpuMillicores: "none", memoryBytes: 2 ** 27 } },
-    ],
-    [
-      { resources: { limits: { memory: "1Gi" } } },
-      { memoryBytes: 2 ** 27, limits: { cpuMillicores: 100, memoryBytes: 2 ** 30 } },
+      { cpuMillicores: 100, limits: { cpuMillicores: "none", memoryBytes: "none" } },
     ],
   ])("gets a Job with %j, whose kind of work has no constraint", async (spec, work) => {
     const { create, host, fleet } = await withAgent();
@@ -63,7 +59,7 @@ describe("an agent", () => {
 
   it("gets no limits that equal the requests", async () => {
     const { create, host } = await withAgent();
-    await create({ resources: { limits: { cpu: "0.1" } } });
+    await create({ resources: { memory: "128Mi", limits: { cpu: "0.1" } } });
     const [task] = await host.tasks();
     expect(task?.work).toEqual({ image: IMAGE, cpuMillicores: 100, memoryBytes: 2 ** 27 });
   });

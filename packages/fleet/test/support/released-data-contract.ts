@@ -18,6 +18,8 @@ import {
 } from "./harness.ts";
 
 const SUCCESS = { status: "stopped", exitCode: 0 } as const;
+/** What 0.5.0 stored for a Job without `resources`. */
+const RELEASED_LIMITS = { cpu: "100m", memory: "128Mi" };
 const PAGES = ["/metrics", "/api/attention", "/api/runs", "/api/schedules", "/api/jobs"];
 const sortBy = <T>(items: readonly T[], key: (item: T) => string) =>
   [...items].sort((a, b) => key(a).localeCompare(key(b)));
@@ -180,15 +182,28 @@ export function releasedDataContract(
       const { mesh, settle } = await open();
       const read = async () => [await mesh.jobs("default"), await mesh.runs()];
       const before = await read();
+      const jobTemplate = { ...MARKED_CRON_JOB.jobTemplate, resources: RELEASED_LIMITS };
+      const cronJob = { ...MARKED_CRON_JOB, jobTemplate };
       const answers = [
-        await mesh.applyCronJob("default", MARKED_CRON_JOB, { preview: true }),
-        await mesh.applyCronJob("default", MARKED_CRON_JOB),
+        await mesh.applyCronJob("default", cronJob, { preview: true }),
+        await mesh.applyCronJob("default", cronJob),
         await mesh.applyJob("default", MARKED_JOB),
         await mesh.applyJob("default", MARKED_JOB, { replace: true }),
       ];
       expect(answers).toEqual(Array(4).fill({ outcome: "unchanged", warnings: [] }));
       await settle();
       expect(await read()).toEqual(before);
+    });
+
+    it("keeps a CronJob's default limits until an apply removes them", async () => {
+      const { mesh } = await open();
+      const stored = async () =>
+        (await mesh.cronJob("default", MARKED_CRON_JOB.name)).jobTemplate.resources;
+      const apply = async (preview: boolean) =>
+        (await mesh.applyCronJob("default", MARKED_CRON_JOB, { preview })).outcome;
+      expect([await apply(true), await stored()]).toEqual(["updated", RELEASED_LIMITS]);
+      expect([await apply(false), await apply(false)]).toEqual(["updated", "unchanged"]);
+      expect((await stored())?.limits).toEqual({ cpu: "none", memory: "none" });
     });
   }
 

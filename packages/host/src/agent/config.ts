@@ -126,13 +126,11 @@ export function settingsOf(config: AgentConfig): HostSettings {
     },
     bound: { ...base, ...present(bound), maximum, rawExec: engine.kind === "raw-exec" },
     offers: readOffers(config.offers ?? {}, { ...config, ...folders, roots, socketPath }),
-    allowsNoLimit: {
-      cpu: bound.maximum?.cpu === undefined,
-      memory: bound.maximum?.memory === undefined,
-    },
     defaults: {
-      cpuMillicores: Math.min(1000, maximum.cpu),
-      memoryBytes: Math.min(512 * MiB, maximum.memory),
+      // Docker refuses more cpus than there are.
+      cpuMillicores:
+        bound.maximum?.cpu === undefined ? "none" : Math.min(maximum.cpu, base.maximum.cpu),
+      memoryBytes: bound.maximum?.memory ?? "none",
       pids: maximum.pids,
     },
     maxRunSeconds: config.maxRunSeconds,

@@ -1,10 +1,11 @@
 import { setMaxListeners } from "node:events";
 import { statfsSync } from "node:fs";
-import type { Engine } from "../engine/engine.ts";
+import type { Engine, LimitKind } from "../engine/engine.ts";
 import { EngineError, messageOf } from "../engine/errors.ts";
 import type { Journal } from "../journal/journal.ts";
 import { backoffMs, type Clock, orAborted, pause } from "../runtime/clock.ts";
 import type { Log } from "../runtime/log.ts";
+import type { HostSettings } from "../runtime/settings.ts";
 import type { NodeHealth } from "../tasks/runner.ts";
 
 // Whether this node can run work: its engine responds and starts containers, and its disks have
@@ -15,6 +16,8 @@ export interface Health extends NodeHealth {
   problem(): string | undefined;
   /** Whether a disk is full, or would be after this many more bytes. */
   isDiskFull(addedBytes?: number): boolean;
+  /** The limits that the engine cannot enforce. Work that needs none of them still runs. */
+  unenforced(): readonly LimitKind[];
   /** Checks every few seconds until the agent stops. */
   watch(): Promise<void>;
 }
@@ -25,6 +28,8 @@ export type DiskCheck = (wasFull: boolean, addedBytes?: number) => string | unde
 interface HealthContext {
   readonly engine: Engine;
   readonly engineProblem?: string | undefined;
+  readonly unenforced?: readonly LimitKind[] | undefined;
+  readonly settings: HostSettings;
   readonly journal: Journal;
   readonly checkDisks: DiskCheck;
   readonly clock: Clock;
@@ -40,16 +45,19 @@ const RESPONSE_MS = 10_000;
 const START_MS = 60_000;
 /** Longest pause between two probes of an engine that starts nothing. */
 const START_RETRY_MS = 30_000;
+/** An engine can gain or lose a controller in a restart that no check has seen. */
+const LIMITS_MS = 60_000;
 /** No container has it. An engine that is deadlocked can still answer a ping, but not a list. */
 const PROBE_LABEL = { "mesh.probe": "health" };
 
 export function createHealth(context: HealthContext): Health {
   const { journal, checkDisks, clock, log, signal } = context;
-  const problems: Partial<Record<"engine" | "start" | "disk", string | undefined>> = {};
+  const problems: Partial<Record<"engine" | "start" | "bound" | "disk", string | undefined>> = {};
   let healthy = newController();
   let probing: Promise<void> | undefined;
   const problem = (): string | undefined =>
-    [problems.engine ?? problems.start, problems.disk].filter(Boolean).join("; ") || undefined;
+    [problems.engine ?? problems.start, problems.bound, problems.disk].filter(Boolean).join("; ") ||
+    undefined;
   const record = (kind: keyof typeof problems, found: string | undefined): void => {
     if (found === problems[kind] || signal.aborted) return;
     problems[kind] = found;
@@ -66,7 +74,8 @@ export function createHealth(context: HealthContext): Health {
   const checkDisk = (): void => record("disk", checkDisks(problems.disk !== undefined));
   const check = async (): Promise<void> => {
     checkDisk();
-    probing ??= probeEngine(context).then((found) => {
+    probing ??= probeEngine(context).then(async (found) => {
+      if (found === undefined) await limits.check({ wasDown: problems.engine !== undefined });
       probing = undefined;
       record("engine", found);
     });
@@ -74,12 +83,14 @@ export function createHealth(context: HealthContext): Health {
   };
   const checkStart = createStartCheck(context, (found) => record("start", found));
   record("engine", context.engineProblem);
+  const limits = createLimitCheck(context, (found) => record("bound", found));
   checkDisk();
   return {
     problem,
     isDiskFull: (addedBytes = 0) =>
       problems.disk !== undefined ||
       (addedBytes > 0 && checkDisks(false, addedBytes) !== undefined),
+    unenforced: limits.unenforced,
     whileHealthy: () => healthy.signal,
     async recheck() {
       if (problem() === undefined) await check();
@@ -119,6 +130,34 @@ function createStartCheck(context: HealthContext, onResult: (found: string | und
     now,
     ifDue(): void {
       if (clock.elapsed() >= dueAt) void now();
+    },
+  };
+}
+
+/** Tracks the limits that the engine cannot enforce. One that the host's file sets is a problem. */
+function createLimitCheck(context: HealthContext, onResult: (found: string | undefined) => void) {
+  const { engine, settings, clock, log } = context;
+  const caps = { cpu: settings.defaults.cpuMillicores, memory: settings.defaults.memoryBytes };
+  let unenforced: readonly LimitKind[] = [];
+  let dueAt = 0;
+  const take = (found: readonly LimitKind[]): void => {
+    if (found.join() === unenforced.join()) return;
+    unenforced = found;
+    const help = "enable the cgroup controller for the engine";
+    const cannot = `${engine.kind} cannot enforce`;
+    if (found.length > 0) log.warn({ help }, `${cannot} these limits: ${found.join(", ")}`);
+    const capped = found.find((kind) => kind !== "pids" && caps[kind] !== "none");
+    onResult(capped && `${cannot} bound.maximum.${capped}; ${help}, or remove that setting`);
+    context.onChange();
+  };
+  take(context.unenforced ?? []);
+  return {
+    unenforced: () => unenforced,
+    async check({ wasDown }: { readonly wasDown: boolean }): Promise<void> {
+      if (engine.unenforcedLimits === undefined || (!wasDown && clock.elapsed() < dueAt)) return;
+      dueAt = clock.elapsed() + LIMITS_MS;
+      // If the engine does not tell, as behind a proxy that forbids it, the last result stays.
+      await problemOf(context, async () => engine.unenforcedLimits?.().then(take), RESPONSE_MS, "");
     },
   };
 }

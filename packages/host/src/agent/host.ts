@@ -3,7 +3,7 @@ import { AGENT_PROTOCOL, type NodeStatus, type RegisterRequest } from "@mesh/pro
 import type { Accounts } from "../containers/accounts.ts";
 import { createImagePruner } from "../containers/image-pruner.ts";
 import { createOutputs } from "../containers/log-collector.ts";
-import type { Engine } from "../engine/engine.ts";
+import type { Engine, LimitKind } from "../engine/engine.ts";
 import { messageOf } from "../engine/errors.ts";
 import { hostLabels } from "../engine/labels.ts";
 import { retry } from "../engine/retry.ts";
@@ -39,6 +39,8 @@ export interface HostParts {
   readonly engine: Engine;
   /** Why the engine did not respond at the start, if it did not. */
   readonly engineProblem?: string | undefined;
+  /** The limits that the engine could not enforce at the start. */
+  readonly unenforced?: readonly LimitKind[] | undefined;
   readonly journal: Journal;
   readonly clock: Clock;
   readonly files: ModuleFiles;
@@ -155,9 +157,9 @@ function wire(parts: HostParts, end: End) {
     createWakeSignal(),
     createWakeSignal(),
   ];
-  const specs = createContainerSpecs(parts);
   const onChange = heartbeats.notify;
   const health = createHealth({ ...parts, signal: accepting, onChange });
+  const specs = createContainerSpecs({ ...parts, health });
   const { isDiskFull } = health;
   const outputs = createOutputs({ ...parts, signal, onFatal, isDiskFull, onOutput: output.notify });
   const common = { ...parts, specs, outputs, signal, onFatal, onReport: reports.notify };
@@ -193,6 +195,7 @@ function wire(parts: HostParts, end: End) {
   const link = createLink({
     ...parts,
     registration: registrationOf(settings, parts.engine),
+    unenforced: health.unenforced,
     signal: accepting,
     reports,
     heartbeats,

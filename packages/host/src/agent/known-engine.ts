@@ -1,7 +1,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as v from "valibot";
-import { queryStorageFolder, queryVersion } from "../engine/docker/detect.ts";
+import { queryInfo, queryVersion } from "../engine/docker/detect.ts";
+import type { LimitKind } from "../engine/engine.ts";
 import { messageOf } from "../engine/errors.ts";
 import { StartError } from "../runtime/start-error.ts";
 
@@ -38,15 +39,19 @@ export function lastEngine(dataDir: string): KnownEngine | undefined {
 export async function reachEngine(
   { socketPath }: EngineAddress,
   dataDir: string,
-): Promise<{ readonly known: KnownEngine; readonly problem?: string }> {
+): Promise<{
+  readonly known: KnownEngine;
+  readonly problem?: string;
+  readonly unenforced?: readonly LimitKind[];
+}> {
   const stored = lastEngine(dataDir);
   const last = stored?.socketPath === socketPath ? stored : undefined;
   try {
     const { kind, version } = await queryVersion(socketPath);
-    const folders = await queryStorageFolder(socketPath);
+    const { folders, unenforced } = await queryInfo({ kind, socketPath, version });
     // An engine that is busy, as after a boot, may not report its storage folders in time.
     const storageFolders = folders.length > 0 ? [...folders] : (last?.storageFolders ?? []);
-    return { known: { kind, socketPath, version, storageFolders } };
+    return { known: { kind, socketPath, version, storageFolders }, unenforced };
   } catch (error) {
     if (last !== undefined) {
       // An earlier release stored the configured kind. Docker has had no version from 2 to 9.

@@ -4,7 +4,7 @@ import { pino } from "pino";
 import { mappedAccounts, ownAccount } from "../containers/accounts.ts";
 import { dockerEngine } from "../engine/docker/engine.ts";
 import { repositoryOf } from "../engine/docker/podman-init.ts";
-import type { Engine } from "../engine/engine.ts";
+import type { Engine, LimitKind } from "../engine/engine.ts";
 import { messageOf } from "../engine/errors.ts";
 import { rawExecEngine } from "../engine/raw-exec/engine.ts";
 import { sqliteJournal } from "../journal/sqlite.ts";
@@ -54,7 +54,7 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
   const log = pino({ name: "agent", level: config.log ?? "info", base: { node: config.node } });
   const isAccount = (uid: number): boolean => [...journal.accounts().values()].includes(uid);
   const opened = await openEngine(config, { host: settings.host, clock, isAccount });
-  const { engine, known, problem: engineProblem } = opened;
+  const { engine, known, problem: engineProblem, unenforced } = opened;
   if (engine.kind !== config.engine.kind) {
     log.info({ socket: known?.socketPath }, `the engine on this socket is ${engine.kind}`);
   }
@@ -82,6 +82,7 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
     settings,
     engine,
     engineProblem,
+    unenforced,
     journal,
     clock,
     log,
@@ -170,6 +171,7 @@ interface OpenedEngine {
   /** Absent for `raw-exec`. */
   readonly known?: KnownEngine;
   readonly problem?: string;
+  readonly unenforced?: readonly LimitKind[];
 }
 
 async function openEngine(

@@ -20,6 +20,8 @@ export interface Engine {
   start(id: string): Promise<void>;
   /** Rejects with the reason if the engine cannot start even a minimal container. */
   probeStart?(): Promise<void>;
+  /** The limits that the engine would refuse or ignore, because its kernel lacks a controller. */
+  unenforcedLimits?(): Promise<readonly LimitKind[]>;
   /** Whether the engine stopped this exited container, or may have, whatever its exit code. */
   wasInterrupted?(id: string): Promise<boolean>;
   /** Resolves once the container does not run, after reconnecting as often as needed. */
@@ -46,6 +48,8 @@ export interface Engine {
   /** The last characters that the container printed, at most `limit`. */
   outputTail(id: string, limit: number): Promise<string>;
 }
+
+export type LimitKind = "cpu" | "memory" | "pids";
 
 /** All images of an engine, whoever has put them there. */
 export interface ImageStore {

@@ -10,7 +10,7 @@ import {
 } from "@mesh/declaration";
 import { type RunFacts, runEnvironment } from "@mesh/jobs/internal";
 import type { Accounts } from "../containers/accounts.ts";
-import type { ContainerSpec, Mount } from "../engine/engine.ts";
+import type { ContainerSpec, LimitKind, Mount } from "../engine/engine.ts";
 import { EngineError } from "../engine/errors.ts";
 import { containerName, type Owner, writeLabels } from "../engine/labels.ts";
 import type { Journal } from "../journal/journal.ts";
@@ -28,7 +28,6 @@ export interface ContainerSpecs {
   /** Returns the container's spec, and creates its volumes' sources. */
   forModule(container: ModuleContainer, owner: Owner, run: RunFacts): ContainerSpec;
   forWork(owner: Owner, work: Omit<ContainerSpec, "name" | "labels" | "pids">): ContainerSpec;
-  readonly limits: ContainerLimits;
 }
 
 interface SpecsContext {
@@ -36,6 +35,7 @@ interface SpecsContext {
   readonly files: ModuleFiles;
   readonly accounts: Accounts;
   readonly journal: Journal;
+  readonly health: { unenforced(): readonly LimitKind[] };
 }
 
 /** Builds the specs of all kinds of container, so that none exceeds the bound. */
@@ -44,6 +44,7 @@ export function createContainerSpecs({
   files,
   accounts,
   journal,
+  health,
 }: SpecsContext): ContainerSpecs {
   const { host, node, defaults } = settings;
   const identity = (owner: Owner) => ({
@@ -53,9 +54,14 @@ export function createContainerSpecs({
     // label, so it is never too long.
     hostname: node,
   });
+  // Docker ignores a memory limit that it cannot enforce, but refuses such a cpu limit. Placement
+  // keeps a new Job away, but a module cannot go elsewhere. The host's own maximum is never dropped.
+  const enforceable = (spec: ContainerSpec): ContainerSpec =>
+    defaults.cpuMillicores === "none" && health.unenforced().includes("cpu")
+      ? { ...spec, cpuMillicores: "none" }
+      : spec;
   return {
-    limits: defaults,
-    forWork: (owner, work) => ({ ...work, ...identity(owner), pids: defaults.pids }),
+    forWork: (owner, work) => enforceable({ ...work, ...identity(owner), pids: defaults.pids }),
     forModule: (container, owner, run) => {
       const { module, account, resource } = container;
       checkAllowed(container, settings.bound);
@@ -71,7 +77,7 @@ export function createContainerSpecs({
         }
         return { source: files.hostPath(source), target, readOnly, isManaged: true };
       });
-      return {
+      return enforceable({
         ...identity(owner),
         image: resource.image,
         ...(resource.command === undefined ? {} : { command: resource.command }),
@@ -80,7 +86,7 @@ export function createContainerSpecs({
         mounts,
         ...limitsOf(resource, defaults),
         pids: defaults.pids,
-      };
+      });
     },
   };
 }

@@ -12,9 +12,7 @@ export interface HostSettings {
   readonly capacity: { readonly cpuMillicores: number; readonly memoryBytes: number };
   readonly bound: HostBound;
   readonly offers: HostOffers;
-  /** Whether a Job may run without a limit: only if the host's file sets no maximum for it. */
-  readonly allowsNoLimit: { readonly cpu: boolean; readonly memory: boolean };
-  /** What a container gets that asks for nothing; never unlimited. */
+  /** The limits of a container that sets none: the maximums that the host's file sets. */
   readonly defaults: ContainerLimits;
   /** A scheduled run that takes longer is stopped and has failed; absent: never. */
   readonly maxRunSeconds?: number | undefined;
@@ -65,7 +63,7 @@ export interface OutputLimits {
 }
 
 export interface ContainerLimits {
-  readonly cpuMillicores: number;
-  readonly memoryBytes: number;
+  readonly cpuMillicores: number | "none";
+  readonly memoryBytes: number | "none";
   readonly pids: number;
 }

@@ -5,6 +5,7 @@ import {
   isLinkError,
   type Lease,
   type PollRequest,
+  UNENFORCED_LABEL,
 } from "@mesh/protocol";
 import { messageOf } from "../engine/errors.ts";
 import type { Grant } from "../journal/journal.ts";
@@ -90,6 +91,8 @@ interface Session {
   /** The `nodesVersion` of that response. */
   nodesVersion?: number | undefined;
   registered: boolean;
+  /** The value of `UNENFORCED_LABEL` in the last registration. */
+  unenforced?: string;
   /** The elapsed time at which the next heartbeat is due. */
   beatDueAt?: number | undefined;
   /** Polls in a row that returned at once. */
@@ -101,17 +104,21 @@ async function register(context: LinkContext, session: Session): Promise<void> {
   const sentAt = clock.elapsed();
   const started = journal.tasks().filter(({ phase }) => phase !== "starting");
   const startedTasks = started.slice(0, MOST_TASKS).map(({ taskId }) => taskId);
-  const response = await client.register({ ...registration, startedTasks });
+  const unenforced = context.unenforced().join();
+  const labels = { ...registration.labels, ...(unenforced && { [UNENFORCED_LABEL]: unenforced }) };
+  const response = await client.register({ ...registration, labels, startedTasks });
   const grant = grantOf(response, sentAt);
   context.serverClock.set(serverTimeOf(response), sentAt);
   session.registered = true;
+  session.unenforced = unenforced;
   log.info({ leaseSeconds: grant.leaseSeconds }, "registered");
   onLease(grant);
 }
 
 async function beat(context: LinkContext, session: Session, wake: WakeSignal): Promise<void> {
   const { client, clock, serverClock, signal, onLease } = context;
-  if (!session.registered) await register(context, session);
+  const isOutdated = session.unenforced !== context.unenforced().join();
+  if (!session.registered || isOutdated) await register(context, session);
   // An agent that was frozen has yet to learn which containers have exited meanwhile.
   const mayHaveFrozen = clock.elapsed() > (session.beatDueAt ?? Infinity) + LATE_MS;
   session.beatDueAt = undefined;

@@ -22,6 +22,8 @@ export type AgentClient = Pick<
 export interface LinkContext {
   readonly client: AgentClient;
   readonly registration: RegisterRequest;
+  /** The limits that the engine cannot enforce. The node registers again when they change. */
+  readonly unenforced: () => readonly string[];
   readonly journal: Journal;
   readonly clock: Clock;
   readonly serverClock: ServerClock;

@@ -1,7 +1,12 @@
 import { chmodSync, chownSync, existsSync, mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { type HostBound, safeParseImageReference, safeParseManifest } from "@mesh/declaration";
-import { runEnvironment } from "@mesh/jobs/internal";
+import {
+  type HostBound,
+  parseQuantity,
+  safeParseImageReference,
+  safeParseManifest,
+} from "@mesh/declaration";
+import { DEFAULT_REQUESTS, type ResourceKind, runEnvironment } from "@mesh/jobs/internal";
 import type { TaskAssignment } from "@mesh/protocol";
 import { type Accounts, namespaceAccount, type Ownership } from "../containers/accounts.ts";
 import { type ContainerSpec, type Mount, SECRETS_VARIABLE } from "../engine/engine.ts";
@@ -23,6 +28,10 @@ export interface TaskSpecContext {
 }
 
 const NAME = /^[a-z0-9](?:[a-z0-9.-]*[a-z0-9])?$/;
+const DEFAULT_REQUEST = {
+  cpu: parseQuantity(DEFAULT_REQUESTS.cpu, "cpu").millicores,
+  memory: parseQuantity(DEFAULT_REQUESTS.memory, "memory").bytes,
+};
 
 /**
  * Returns the container spec of a task. The assignment comes from the server, so the bound applies
@@ -37,9 +46,8 @@ export async function taskSpec(
   const { specs, accounts, settings } = context;
   const { taskId, jobId, jobName, namespace, attempt, scheduledAt, standsFor, work } = assignment;
   checkWork(assignment, settings.bound);
-  const limits = work.limits ?? work;
-  const cpuMillicores = allowedLimit("cpu", limits.cpuMillicores, settings);
-  const memoryBytes = allowedLimit("memory", limits.memoryBytes, settings);
+  const cpuMillicores = allowedLimit("cpu", work, settings);
+  const memoryBytes = allowedLimit("memory", work, settings);
   const granted = await orAborted(grantOffers(settings.offers, work, context.checkFolder), signal);
   const account = accounts(namespaceAccount(namespace));
   const user = { ...account, ...granted.user };
@@ -66,34 +74,38 @@ export async function taskSpec(
   });
 }
 
-/** The limit for the engine. Refuses one that exceeds a maximum in the host's file. */
+/**
+ * The limit for the engine. A maximum in the host's file caps a task without a limit, and refuses
+ * a higher limit or request.
+ */
 function allowedLimit(
-  kind: "cpu" | "memory",
-  limit: number | "none",
-  { bound, allowsNoLimit }: HostSettings,
+  kind: ResourceKind,
+  work: TaskAssignment["work"],
+  { bound, defaults }: HostSettings,
 ): number | "none" {
-  const maximum = bound.maximum[kind];
+  const field = kind === "cpu" ? "cpuMillicores" : "memoryBytes";
+  const [request, limit] = [work[field], (work.limits ?? work)[field]];
+  const [maximum, cap] = [bound.maximum[kind], defaults[field]];
+  const allowed = `this host allows ${maximum} ${kind === "cpu" ? "millicores" : "bytes"} at most`;
+  // An engine reads zero as no limit at all.
+  if (request < 1) refuse("a task must request memory and cpu");
   if (limit === 0) refuse(`the ${kind} limit cannot be 0`);
+  const isUnset = limit === "none" && request === DEFAULT_REQUEST[kind];
+  if (request > maximum && !isUnset) refuse(allowed);
+  if (limit === "none") return cap;
   // The maximum is then the machine's size, and Docker refuses more cpus than there are.
-  if (allowsNoLimit[kind]) return limit === "none" ? limit : Math.min(limit, maximum);
-  if (limit !== "none" && limit <= maximum) return limit;
-  const unit = kind === "cpu" ? "millicores" : "bytes";
+  if (cap === "none") return Math.min(limit, maximum);
+  if (limit <= maximum) return Math.min(limit, cap);
   return refuse(
-    `resources.limits.${kind} is ${limit === "none" ? limit : `${limit} ${unit}`}, ` +
-      `but this host allows ${maximum} ${unit} at most; ` +
+    `resources.limits.${kind} is ${limit}, but ${allowed}; ` +
       `set a limit within that, or remove bound.maximum.${kind} from the host's file`,
   );
 }
 
 function checkWork({ namespace, jobName, work }: TaskAssignment, bound: HostBound): void {
-  const { maximum, registries } = bound;
+  const { registries } = bound;
   const { image, entrypoint, command, environment, volumeClaims = [], secrets = [] } = work;
   if (!NAME.test(namespace)) refuse(`the namespace ${JSON.stringify(namespace)} is invalid`);
-  // An engine reads zero as no limit at all.
-  if (work.memoryBytes < 1 || work.cpuMillicores < 1) refuse("a task must request memory and cpu");
-  if (work.memoryBytes > maximum.memory) refuse(`this host allows ${maximum.memory} bytes at most`);
-  if (work.cpuMillicores > maximum.cpu)
-    refuse(`this host allows ${maximum.cpu} millicores at most`);
   // The same rules as where the Job was written: names, targets, what no process can be given.
   const { hostFolders, networks } = work;
   const variables = Object.keys(work.secretEnvironment ?? {}).map((env) => ({ name: "any", env }));

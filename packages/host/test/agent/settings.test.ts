@@ -1,7 +1,6 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createJob, type JobSpec } from "@mesh/jobs";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { settingsOf } from "../../src/agent/config.ts";
 import { startAgent } from "../../src/agent/start-agent.ts";
@@ -34,22 +33,6 @@ describe("the settings of a host", () => {
   ])("give containers the process limit of the policy: %s", (pids, expected) => {
     const config = { ...LEAST, engine: RAW, dataDir: folder, bound: { maximum: { pids } } };
     expect(settingsOf(config).defaults.pids).toBe(expected);
-  });
-
-  it("have the default limits that the manual lists", () => {
-    const page = new URL("../../../../docs/reference/limits.md", import.meta.url);
-    const rows = readFileSync(page, "utf8").split("\n");
-    const cells = (limit: string) => rows.find((row) => row.startsWith(`| ${limit}`))?.split(" | ");
-    const { defaults } = settingsOf({ ...LEAST, engine: RAW, dataDir: folder });
-    const spec: JobSpec = { name: "j", image: "i" };
-    const { state } = createJob(spec, { jobId: "j", namespace: "n", now: 0 });
-    const { cpu, memory } = state.job.spec.resources ?? {};
-    const starting = (value: string) => expect.stringMatching(`^\`${value}\``);
-    expect(["cpu", "memory", "processes and"].map((limit) => cells(limit)?.slice(1, 3))).toEqual([
-      [starting(`${cpu}`), starting(`${defaults.cpuMillicores / 1000}`)],
-      [starting(`${memory}`), starting(`${defaults.memoryBytes / 2 ** 20}Mi`)],
-      [`${defaults.pids}`, `${defaults.pids}`],
-    ]);
   });
 
   it("refuse a name that no node can have, and a data folder that cannot be made", () => {

@@ -1,7 +1,9 @@
 import { readdirSync, readFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { type ModuleResource, renderDeclaration } from "@mesh/declaration";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { settingsOf } from "../../src/agent/config.ts";
 import { validateDeclaration } from "../../src/modules/validate.ts";
 import { limitedFetch } from "../../src/server/limited-fetch.ts";
 import type { SimulatedEngine } from "../support/simulated-engine.ts";
@@ -177,16 +179,22 @@ describe("the declaration as a whole", () => {
     });
   }
 
-  it("bound-67 no limits given: the host's own, never unlimited", async () => {
-    const world = createWorld();
+  it.each([
+    { maximum: {}, limits: { cpuMillicores: "none", memoryBytes: "none", pids: 1024 } },
+    {
+      maximum: { cpu: 500, memory: 2 ** 31, pids: 9 },
+      limits: { cpuMillicores: 500, memoryBytes: 2 ** 31, pids: 9 },
+    },
+  ])("bound-67 no limits given: only the host's maximum $maximum", async ({ maximum, limits }) => {
+    const engine = { kind: "docker", socketPath: "/unused.sock" } as const;
+    const config = { node: "n1", serverUrl: "http://127.0.0.1", dataDir: tmpdir(), engine };
+    const { defaults } = settingsOf({ ...config, bound: { maximum } });
+    const world = createWorld({ settings: { defaults } });
     await world.start();
     world.server.declare(good(1, service(), scheduled("* * * * *"), runOnce()));
     await world.until("12:01:30");
     expect(world.engine.stretches.length).toBeGreaterThanOrEqual(3);
-    for (const { spec } of world.engine.stretches) {
-      expect(spec).toMatchObject(world.settings.defaults);
-      expect(Object.values(world.settings.defaults).every((limit) => limit > 0)).toBe(true);
-    }
+    for (const { spec } of world.engine.stretches) expect(spec).toMatchObject(limits);
   });
 
   it("a response over the byte limit is given up before it is parsed", async () => {

@@ -61,6 +61,7 @@ function linked(responses: Partial<AgentClient>, log: Log = silentLog) {
       sendOutput: client("sendOutput"),
     } as unknown as AgentClient,
     registration: REGISTRATION,
+    unenforced: () => [],
     journal,
     clock,
     log,

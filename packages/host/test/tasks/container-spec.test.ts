@@ -8,14 +8,14 @@ const GiB = 2 ** 30;
 const machine = defaultBound("n1").maximum;
 
 async function run(task: ReturnType<typeof assignment>, maximum = {}) {
-  const { bound, allowsNoLimit } = settingsOf({
+  const { bound, defaults } = settingsOf({
     node: "n1",
     serverUrl: "http://127.0.0.1",
     dataDir: tmpdir(),
     engine: { kind: "docker", socketPath: "/unused.sock" },
     bound: { maximum },
   });
-  const world = createWorld({ now: "09:00:00", settings: { bound, allowsNoLimit } });
+  const world = createWorld({ now: "09:00:00", settings: { bound, defaults } });
   await world.start();
   world.server.setTasks([task]);
   await world.until("09:00:10");
@@ -29,20 +29,34 @@ it.each([
   { maximum: {}, limits: ["none", "none"], applied: ["none", "none"] },
   { maximum: {}, limits: [1e6, 2 ** 50], applied: [machine.cpu, machine.memory] },
   { maximum: { memory: GiB }, limits: ["none", GiB], applied: ["none", GiB] },
+  { maximum: { memory: GiB }, limits: ["none", "none"], applied: ["none", GiB] },
+  { maximum: { cpu: 500 }, limits: ["none", "none"], applied: [500, "none"] },
+  { maximum: { cpu: 1e6 }, limits: ["none", "none"], applied: [machine.cpu, "none"] },
 ])("a host with the maximum $maximum accepts $limits", async ({ maximum, limits, applied }) => {
   const { spec } = await run(limited(limits), maximum);
   expect([spec?.cpuMillicores, spec?.memoryBytes]).toEqual(applied);
 });
 
 it.each([
-  [{ cpu: 500 }, ["none", GiB], "resources.limits.cpu is none, but this host allows 500"],
   [{ cpu: 500 }, [501, GiB], "bound.maximum.cpu"],
-  [{ memory: GiB }, [100, "none"], "bound.maximum.memory"],
+  [{ memory: GiB }, [100, GiB + 1], "bound.maximum.memory"],
   [{}, [100, 0], "cannot be 0"],
 ])("a host with the maximum %j refuses %j (R7)", async (maximum, limits, text) => {
   expect(await run(limited(limits), maximum)).toMatchObject({
     spec: undefined,
     report: { reason: "neverStarted", message: expect.stringContaining(text) },
+  });
+});
+
+it("a maximum below the default request caps that, and refuses any other (R7)", async () => {
+  const limits = { cpuMillicores: "none", memoryBytes: "none" };
+  const requesting = (memoryBytes: number) =>
+    run(assignment({}, { cpuMillicores: 100, memoryBytes, limits }), { cpu: 50, memory: 2 ** 26 });
+  const { spec } = await requesting(2 ** 27);
+  expect(spec).toMatchObject({ cpuMillicores: 50, memoryBytes: 2 ** 26 });
+  expect(await requesting(GiB)).toMatchObject({
+    spec: undefined,
+    report: { reason: "neverStarted" },
   });
 });
 

@@ -23,8 +23,8 @@ export type Creation<S extends JobPolicy = JobSpec> = Transition<S> & {
 /**
  * A new `pending` Job with one pending task. It keeps a copy of the spec in which `backoffLimit` is
  * filled in: 3 with a `backoff`, and otherwise 0. A spec with an `image` also gets the default
- * `resources`: 100m cpu and 128Mi memory. Custom fields are copied unchanged; a misspelled field of
- * `JobPolicy` is an error.
+ * `resources`: a request of 100m cpu and 128Mi memory, without a limit.
+ * Custom fields are copied unchanged; a misspelled field of `JobPolicy` is an error.
  *
  * `startAt` delays the first attempt; `activeDeadlineSeconds` still counts from `now`. A field with
  * that name in the spec is a custom one, and has no effect.

@@ -84,10 +84,34 @@ export interface Resources {
   readonly limits?: ResourceLimits | undefined;
 }
 
-/** A container's resource limits: a quantity or `none`. An absent limit equals the request. */
+/**
+ * A container's resource limits: a quantity or `none`. An absent limit equals the request, or is
+ * `none` if that is absent too.
+ */
 export interface ResourceLimits {
   readonly cpu?: string | undefined;
   readonly memory?: string | undefined;
+}
+
+export type ResourceKind = keyof ResourceLimits;
+
+export const RESOURCE_KINDS: readonly ResourceKind[] = ["cpu", "memory"];
+
+/** What a container requests by default. */
+export const DEFAULT_REQUESTS = { cpu: "100m", memory: "128Mi" } as const;
+
+/** The limit that applies: a quantity or `none`. */
+export function limitOf(resources: Resources | undefined, kind: ResourceKind): string {
+  return resources?.limits?.[kind] ?? resources?.[kind] ?? "none";
+}
+
+/** The resources with both requests. A default request gets its limit written out, as it sets none. */
+export function withDefaultRequests(resources: Resources = {}): Resources {
+  const { cpu = DEFAULT_REQUESTS.cpu, memory = DEFAULT_REQUESTS.memory } = resources;
+  const unset = RESOURCE_KINDS.filter((kind) => resources[kind] === undefined);
+  if (unset.length === 0) return resources;
+  const limits = Object.fromEntries(unset.map((kind) => [kind, limitOf(resources, kind)]));
+  return { cpu, memory, limits: { ...resources.limits, ...limits } };
 }
 
 /** When a node pulls an image: before every attempt, only if it has no copy, or never. */

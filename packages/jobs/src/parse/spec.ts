@@ -16,7 +16,13 @@ import {
   variantOf,
   wholeNumber,
 } from "@mesh/input";
-import { backoffLimitOf, type JobPolicy, MAX_SECONDS } from "../model/spec.ts";
+import {
+  backoffLimitOf,
+  type JobPolicy,
+  MAX_SECONDS,
+  type Resources,
+  withDefaultRequests,
+} from "../model/spec.ts";
 import { exitCode } from "./bounds.ts";
 import { JobSpecError } from "./errors.ts";
 
@@ -51,7 +57,7 @@ export function fillSpec(spec: unknown, { nameInUse }: { nameInUse: boolean }): 
   if (problems.length > 0) throw new JobSpecError(problems);
   const filled = { backoffLimit: backoffLimitOf(copy as JobPolicy), ...(copy as object) };
   if (!hasImage(filled)) return filled;
-  return { ...filled, resources: { cpu: "100m", memory: "128Mi", ...filled.resources } };
+  return { ...filled, resources: withDefaultRequests(filled.resources) };
 }
 
 export const isPolicyField = (name: string): boolean => Object.hasOwn(policyFields, name);
@@ -147,6 +153,6 @@ export function findMisspelled(spec: object, problems: Diagnostic[]): void {
   }
 }
 
-function hasImage(value: unknown): value is { image: unknown; resources?: object } {
+function hasImage(value: unknown): value is { image: unknown; resources?: Resources } {
   return typeof value === "object" && value !== null && "image" in value;
 }

@@ -1,5 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { LimitKind } from "../engine.ts";
 import { negotiatingClient, read, socketClient } from "./connection.ts";
 
 export interface FoundEngine {
@@ -44,10 +45,26 @@ export async function queryVersion(socketPath: string): Promise<FoundEngine> {
   return { kind: isPodman ? "podman" : "docker", socketPath, version: Version };
 }
 
-/** The folders of the engine's images and containers, if it tells. */
-export async function queryStorageFolder(socketPath: string): Promise<readonly string[]> {
-  const info = negotiatingClient({ socketPath, timeout: QUERY_TIMEOUT_MS }).info();
-  return storageFoldersOf(await info.catch(() => ({})), containerdConfig());
+/** The folders of the engine's images and containers and its unenforced limits, if it tells. */
+export async function queryInfo({ kind, socketPath }: FoundEngine): Promise<{
+  readonly folders: readonly string[];
+  readonly unenforced: readonly LimitKind[];
+}> {
+  const client = negotiatingClient({ socketPath, timeout: QUERY_TIMEOUT_MS });
+  const info = await client.info().catch(() => ({}));
+  return {
+    folders: storageFoldersOf(info, containerdConfig()),
+    unenforced: kind === "docker" ? unenforcedLimitsIn(info) : [],
+  };
+}
+
+/**
+ * The limits that Docker's `/info` denies. Podman fills these fields from the machine's cgroups,
+ * not from those that its user may use, so there the start probe finds a missing controller.
+ */
+export function unenforcedLimitsIn(info: Readonly<Record<string, unknown>>): readonly LimitKind[] {
+  const fields = { cpu: info.CpuCfsQuota, memory: info.MemoryLimit, pids: info.PidsLimit };
+  return (["cpu", "memory", "pids"] as const).filter((kind) => fields[kind] === false);
 }
 
 interface StorageInfo {

@@ -21,6 +21,7 @@ import {
   environmentOf,
   withoutValues,
 } from "./create-options.ts";
+import { unenforcedLimitsIn } from "./detect.ts";
 import { withFreeHostname } from "./hostname.ts";
 import { createImagePuller, type RegistryCredentials } from "./image-pull.ts";
 import { dockerImageStore } from "./image-store.ts";
@@ -102,6 +103,9 @@ export function dockerEngine(options: {
       return withStartFailure(state, () => outputTail(connection, id, Number.POSITIVE_INFINITY));
     },
     probeStart: () => probeStart(connection, { create, start }, { host, uid: accountUid }),
+    ...(kind === "docker" && {
+      unenforcedLimits: () => withTimeout(connection, docker.info()).then(unenforcedLimitsIn),
+    }),
     inspect,
     wasInterrupted: async (id) => {
       const found = await inspectContainer(connection, id);

@@ -4,6 +4,7 @@ import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { reachEngine } from "../../../src/agent/known-engine.ts";
 import { queryVersion } from "../../../src/engine/docker/detect.ts";
 import { dockerEngine } from "../../../src/engine/docker/engine.ts";
 import { type Owner, writeLabels } from "../../../src/engine/labels.ts";
@@ -50,6 +51,12 @@ async function serve(
     dockerEngine({ kind: "docker", socketPath, version: "29", clock, ...more });
   return { engine: connect(), connect, socketPath, folder, posts, clock, state };
 }
+
+it("Docker names the limits that it cannot enforce, at the start and later", async () => {
+  const { engine, socketPath, folder } = await serve({ info: { MemoryLimit: false } });
+  const { unenforced } = await reachEngine({ kind: "docker", socketPath }, folder);
+  expect([unenforced, await engine.unenforcedLimits?.()]).toEqual([["memory"], ["memory"]]);
+});
 
 it.each(["tcp://127.0.0.1:0", "tcp://["])("the socket wins over DOCKER_HOST=%s", async (host) => {
   const { connect, socketPath, folder } = await serve();
