@@ -9,9 +9,9 @@ const leaseSeconds = 6;
 /** The most that this lease allows. It is all the time a stop has before the lease ends. */
 const stopGraceSeconds = 2;
 
-/** Appends a line at every attempt, and makes one folder for a run, however often it is tried. */
+/** Appends a line at the start and at the end of every attempt. */
 const work =
-  'echo "$MESH_RUN_ID $MESH_SCHEDULED_AT" >> /data/lines; mkdir -p "/data/once-$MESH_RUN_ID"; ' +
+  'echo "$MESH_RUN_ID $MESH_SCHEDULED_AT" >> /data/lines; ' +
   `${untilExists("/data/cut")}; echo done >> /data/lines`;
 
 onEngine("a node is cut off from its server", () => {
@@ -19,7 +19,8 @@ onEngine("a node is cut off from its server", () => {
   let node: LabNode;
 
   beforeAll(async () => {
-    world = await startWorld(services, { leaseSeconds });
+    const environment = { MESH_DISCONNECT_TOLERANCE_SECONDS: String(leaseSeconds) };
+    world = await startWorld(services, { leaseSeconds, environment });
     node = await world.addNode("ams", { stopGraceSeconds });
   });
 
@@ -35,15 +36,17 @@ onEngine("a node is cut off from its server", () => {
     });
   }
 
-  /** The work ends while the node is out of reach, which lasts until the server gives it up. */
-  async function cutUntilLost(name: string, taskId: string, claim: string): Promise<void> {
+  /** The work ends while the node is out of reach, which lasts until the node is lost. */
+  async function cutUntilLost(claim: string): Promise<void> {
     const volume = await eventually("the work's first line", () => volumeOf(claim));
+    const losses = async (): Promise<number> =>
+      (await world.client.events({ after: 0, limit: 1000 })).filter(
+        ({ type }) => type === "node.lost",
+      ).length;
+    const before = await losses();
     await node.link.cut();
+    await eventually("the loss of the node", async () => (await losses()) > before || undefined);
     await writeFile(join(volume, "cut"), "");
-    await eventually("the loss of the node", async () => {
-      const lost = (await jobOf(name)).tasks.find(({ id }) => id === taskId);
-      return lost?.failureReason === "nodeLost" ? true : undefined;
-    });
     await node.link.restore();
   }
 
@@ -54,37 +57,26 @@ onEngine("a node is cut off from its server", () => {
     });
   }
 
-  it("work is done twice under one key when its report is lost (J12)", async () => {
-    await world.apply(template("twice"));
-    const { tasks } = await running("twice");
-    await cutUntilLost("twice", tasks[0]?.id ?? "", "twice");
-    const { job } = await endOf("twice");
-    expect(job).toMatchObject({ status: "succeeded", attempts: 2 });
-    const { lines, folders } = await effects("twice");
-    expect(lines.filter((line) => line === "done")).toHaveLength(2);
-    expect(new Set(lines.filter((line) => line !== "done")).size).toBe(1);
-    expect(folders).toHaveLength(1);
+  it.each([0, 1])("work with a volume and %i retries is done once (S4)", async (backoffLimit) => {
+    const name = `once-${backoffLimit}`;
+    await world.apply(body(name, backoffLimit).replace("{", `{ name: ${name},`));
+    await running(name);
+    await cutUntilLost(name);
+    const job = await successOf(name);
+    expect([job.attempts, await linesOf(name)]).toEqual([1, [`${job.id} `, "done"]]);
   });
 
-  it("one scheduled run is created once and attempted twice (J12)", async () => {
+  it("a scheduled run with a volume is created and attempted once (S4)", async () => {
     await world.apply(`{ name: minutely, schedule: "* * * * *", missedScheduleLimit: 1,
-      concurrencyPolicy: Forbid, jobTemplate: ${body("scheduled")} }`);
+      concurrencyPolicy: Forbid, jobTemplate: ${body("scheduled", 1)} }`);
     const name = await eventually("the run of a minute", () => firstRun("minutely"), {
       seconds: 120,
     });
-    const { tasks } = await running(name);
-    await cutUntilLost(name, tasks[0]?.id ?? "", "scheduled");
-    const { job } = await endOf(name);
+    await running(name);
     await world.client.suspendCronJob("default", "minutely");
-    expect(job).toMatchObject({ status: "succeeded", attempts: 2 });
-    const { lines, folders } = await effects("scheduled");
-    const [first, second] = lines.filter((line) => line.endsWith("Z"));
-    expect(first).toBe(second);
-    expect(first).toMatch(/ \d{4}-\d\d-\d\dT\d\d:\d\d:00Z$/);
-    expect(folders).toHaveLength(1);
-    const runs = await world.client.runs({ namespace: "default", schedule: "minutely" });
-    const created = runs.filter((run) => run.kind === "cronjob" && run.runName === name);
-    expect(created).toHaveLength(1);
+    await cutUntilLost("scheduled");
+    expect((await successOf(name)).attempts).toBe(1);
+    expect(await linesOf("scheduled")).toEqual([expect.stringMatching(/:00Z$/), "done"]);
   });
 
   it("tasks end before the lease does, are lost and retried; late reports are ignored (S4)", async () => {
@@ -92,6 +84,8 @@ onEngine("a node is cut off from its server", () => {
       command: ${shell('[ "$MESH_ATTEMPT" = 2 ] || { trap "exit 9" TERM; sleep 120 & wait; }')} }`);
     const { tasks } = await running("long");
     const taskId = tasks[0]?.id ?? "";
+    // The task can move only once its agent knows of another node.
+    await world.addNode("rtm", { stopGraceSeconds });
     await node.link.cut();
     const lost = await eventually("the loss of the node", async () => {
       const found = (await jobOf("long")).tasks.find(({ id }) => id === taskId);
@@ -110,11 +104,15 @@ onEngine("a node is cut off from its server", () => {
     expect(both[0]).toEqual(lost);
   });
 
-  const body = (claim: string): string =>
-    `{ image: "${world.image}", command: ${shell(work)}, backoffLimit: 1,
-       volumeClaims: [{ claim: ${claim}, target: /data }] }`;
+  const successOf = (name: string): Promise<JobView["state"]["job"]> =>
+    eventually(`the success of ${name}`, async () => {
+      const { job } = await jobOf(name);
+      return job.status === "succeeded" ? job : undefined;
+    });
 
-  const template = (name: string): string => body(name).replace("{", `{ name: ${name},`);
+  const body = (claim: string, backoffLimit: number): string =>
+    `{ image: "${world.image}", command: ${shell(work)}, backoffLimit: ${backoffLimit},
+       volumeClaims: [{ claim: ${claim}, target: /data }] }`;
 
   async function firstRun(schedule: string): Promise<string | undefined> {
     const runs = await world.client.runs({ namespace: "default", schedule });
@@ -130,13 +128,8 @@ onEngine("a node is cut off from its server", () => {
     return dirname(join(node.folder, lines));
   }
 
-  /** What the work has left in its volume on the node. */
-  async function effects(claim: string): Promise<{ lines: string[]; folders: string[] }> {
-    const volume = await volumeOf(claim);
-    const text = await readFile(join(volume, "lines"), "utf8");
-    return {
-      lines: text.trim().split("\n"),
-      folders: (await readdir(volume)).filter((name) => name.startsWith("once-")),
-    };
+  /** What the work has written to its volume on the node. */
+  async function linesOf(claim: string): Promise<string[]> {
+    return (await readFile(join(await volumeOf(claim), "lines"), "utf8")).trim().split("\n");
   }
 });

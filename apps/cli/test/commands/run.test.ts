@@ -345,7 +345,7 @@ describe("output that arrives after the end", () => {
   });
 
   it("gets a warning if the node is lost", async () => {
-    const own = await startTestServer({ leaseSeconds: 2 });
+    const own = await startTestServer({ disconnectToleranceSeconds: 2 });
     onTestFinished(own.stop);
     await registerNode(own.client, "n1");
     const status = { generation: 0, applied: true, current: true, problems: [] };

@@ -77,7 +77,7 @@ export async function findProblems(fleet: Fleet): Promise<readonly Problem[]> {
 function silentNode({ name: node, isLost, seenAt }: NodeRecord): Problem {
   const condition = isLost ? "lost" : "unreachable";
   const message = isLost
-    ? `no heartbeat within the disconnect tolerance; if it is gone, run mesh node remove ${node}`
+    ? "no heartbeat within the disconnect tolerance; if it is gone, remove it to release its tasks"
     : "no heartbeat: it gets no new tasks, and its current tasks keep running";
   return {
     // A heartbeat in between makes it another outage.

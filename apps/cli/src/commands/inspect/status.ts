@@ -192,6 +192,7 @@ async function nextSteps(
       return [
         ["details", lineFor(`describe node ${work}`)],
         ["view logs", await failedStepLogs(context, one)],
+        ["if it is gone", one.condition === "lost" ? lineFor(`node remove ${work}`) : undefined],
       ];
     case "container": {
       const { module, container, node } = one;
