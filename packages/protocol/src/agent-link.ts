@@ -16,6 +16,9 @@ import { count, exitCode, instant, list, name, stringMap, text } from "./fields.
  */
 export const AGENT_PROTOCOL = 8;
 
+/** The start of the line that an agent adds to an output of which an unknown amount was lost. */
+export const LOSS_NOTICE = "mesh: some output may be missing: ";
+
 /** An agent sends a heartbeat at least this often, however long its lease is. */
 export const HEARTBEAT_MS = 7_500;
 

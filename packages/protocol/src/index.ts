@@ -24,6 +24,7 @@ export {
   heartbeatRequestSchema,
   joinAnswerSchema,
   joinRequestSchema,
+  LOSS_NOTICE,
   leaseSchema,
   nodeStatusSchema,
   outputRequestSchema,

@@ -26,7 +26,7 @@ export async function followAttempts(
   for (let attempt = first; ; attempt += 1) {
     const run: string | undefined = now.state.job.taskIds[attempt - 1];
     if (run === undefined) return now;
-    now = await followAttempt(following, now, { attempt, run });
+    now = await followAttempt(following, now, { attempt, run, followsRetries: true });
     const [ended, next] = now?.state.tasks.slice(attempt - 1) ?? [];
     if (now === undefined || ended === undefined || next === undefined) return now;
     const delay = (next.notBefore ?? 0) - surroundings.now();
@@ -43,8 +43,9 @@ export async function followAttempts(
 export async function followAttempt(
   following: Following,
   view: JobView,
-  { attempt, run }: { readonly attempt: number; readonly run: string },
+  which: { readonly attempt: number; readonly run: string; readonly followsRetries?: boolean },
 ): Promise<JobView | undefined> {
+  const { attempt, run, followsRetries } = which;
   const over = new AbortController();
   const ending = untilEnd(following, view, attempt)
     .then((now) => {
@@ -53,7 +54,10 @@ export async function followAttempt(
     })
     .finally(() => over.abort());
   const [ended] = await Promise.all([ending, printOutput(following, run, over.signal)]);
-  warnOfLostNode(following, ended?.state.tasks[attempt - 1]);
+  const [task, retry] = ended?.state.tasks.slice(attempt - 1) ?? [];
+  // A retry prints its output from the start, so what a lost attempt withheld is not missed.
+  const isReplaced = retry !== undefined && followsRetries;
+  warnOfLostNode(isReplaced ? { ...following, onIncomplete: undefined } : following, task);
   return ended;
 }
 

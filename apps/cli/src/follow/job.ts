@@ -6,8 +6,9 @@ import { CommandError } from "../errors/command-error.ts";
 import { failureOf } from "../errors/report.ts";
 import type { Context } from "../runtime/command-context.ts";
 import { endText, followAttempts } from "./attempts.ts";
+import { checked } from "./completeness.ts";
 import { recentEvents } from "./events.ts";
-import { destinationOf } from "./output.ts";
+import { type Destination, destinationOf } from "./output.ts";
 import { handleSignals, type SignalChoice } from "./signals.ts";
 
 /** The exit code if the Job has none, for example because it was cancelled or never started. */
@@ -34,8 +35,9 @@ interface End {
 
 /**
  * Starts a Job and prints its output until it ends. Fails with the Job's exit code unless that is
- * 0, and with 125 if it has none. With `-o json` the output goes to standard error, and one
- * document to standard output at the end. `announce` returns the line to print once the Job exists.
+ * 0, and with 125 if it has none or a redirected output is incomplete. With `-o json` the output
+ * goes to standard error, and one document to standard output at the end. `announce` returns the
+ * line to print once the Job exists.
  */
 export async function runToEnd(
   context: Context,
@@ -47,11 +49,21 @@ export async function runToEnd(
   const first = surroundings.stopAsked();
   const view = await Promise.race([orNoExitCode(start()), secondSignal(context, first)]);
   surroundings.terminal.err(paint(announce(`job/${view.state.job.spec.name}`), "dim"));
-  const { message, help, ...facts } = await followToEnd(context, view, { choice: onSignal, first });
+  const destination = checked(destinationOf(surroundings.terminal, json ? "err" : "out"));
+  const signals = { choice: onSignal, first };
+  const { message, help, ...facts } = await followToEnd(context, view, destination, signals);
   if (json)
     surroundings.terminal.out(JSON.stringify({ ...nameOfJob(view), ...facts }, undefined, 2));
   const { exitCode, status = "left" } = facts;
   if (exitCode !== 0) throw new CommandError({ exitCode, code: `run.${status}`, message, help });
+  const ifIncomplete = json ? undefined : destination.helpIfIncomplete();
+  if (ifIncomplete === undefined) return;
+  throw new CommandError({
+    exitCode: NO_EXIT_CODE,
+    code: "output.incomplete",
+    message: `job/${view.state.job.spec.name} succeeded, but its output is incomplete`,
+    help: ifIncomplete,
+  });
 }
 
 /** Rejects at the second signal, whose sender does not want to wait for the response. */
@@ -80,14 +92,14 @@ export async function orNoExitCode<T>(doing: Promise<T>): Promise<T> {
 async function followToEnd(
   context: Context,
   view: JobView,
+  destination: Destination,
   signals: { readonly choice: SignalChoice; readonly first: Promise<string> },
 ): Promise<End> {
-  const { surroundings, client, json } = context;
+  const { client } = context;
   const { name } = view.state.job.spec;
   const leaving = new AbortController();
   const ask = createRetry(context, RETRY_TIMEOUT_MS);
   const { left, ...hooks } = handleSignals(context, view, { ...signals, leaving, ask });
-  const destination = destinationOf(surroundings.terminal, json ? "err" : "out");
   const following = { context, client, ask, ...destination, ...hooks, signal: leaving.signal };
   try {
     const last = await Promise.race([followAttempts(following, view, 1), left]);

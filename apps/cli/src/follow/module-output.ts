@@ -29,6 +29,8 @@ interface ModuleRun extends Pick<StepView, "runId" | "container" | "node" | "at"
 }
 
 const POLL_MS = 1_000;
+/** A report has the last 4096 characters of a run's output, less half a surrogate pair. */
+const REPORTED_LENGTH = 4095;
 
 /** Finds the step that blocks a module, or else its newest run or step. Rejects if it has none. */
 export async function moduleOutput(context: Context, filter: ModuleFilter): Promise<Printer> {
@@ -59,7 +61,9 @@ export async function moduleOutput(context: Context, filter: ModuleFilter): Prom
     }
     const printing = printOutput(following, runId, isFollowed ? over.signal : undefined);
     const [hasPrinted] = await Promise.all([printing, isFollowed ? untilOver() : undefined]);
-    if (!hasPrinted && run.output) following.print(run.output);
+    if (hasPrinted || !run.output) return;
+    if (run.output.length >= REPORTED_LENGTH) following.onIncomplete?.();
+    following.print(run.output);
   };
 }
 

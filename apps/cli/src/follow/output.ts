@@ -82,8 +82,8 @@ export async function printOutput(
     signal?.throwIfAborted();
     tail = page.tail ?? tail;
     for (const piece of page.items) {
+      lines.add(piece, piece.number > from);
       from = piece.number + 1;
-      lines.add(piece);
     }
     return page;
   };
@@ -135,7 +135,8 @@ function warnOfPending(
 }
 
 function linePrinter({ context, print, isVerbatim, onIncomplete, since = 0 }: Following): {
-  add(piece: OutputPiece): void;
+  /** `followsGap` says that the server lacks the piece before it. */
+  add(piece: OutputPiece, followsGap: boolean): void;
   end(): void;
   isInLine(): boolean;
 } {
@@ -144,14 +145,15 @@ function linePrinter({ context, print, isVerbatim, onIncomplete, since = 0 }: Fo
     if (rest !== "") print(rest);
     rest = "";
   };
-  const add = ({ at, text, cut = 0 }: OutputPiece): void => {
+  const add = ({ at, text, cut = 0 }: OutputPiece, followsGap: boolean): void => {
     if (at < since) return;
-    if (cut > 0) {
+    if (cut > 0 || followsGap) {
       end();
       onIncomplete?.();
+      const amount = `${cut || "some"} characters`;
       if (isVerbatim)
-        context.surroundings.terminal.err(`warning: ${cut} characters of output were truncated`);
-      else print(`… ${cut} characters truncated …\n`);
+        context.surroundings.terminal.err(`warning: ${amount} of output were truncated`);
+      else print(`… ${amount} truncated …\n`);
     }
     const linesEnd = text.lastIndexOf("\n") + 1;
     if (linesEnd > 0) {

@@ -46,7 +46,8 @@ export async function runInProcess(
     readerGone();
   });
   process.once("exit", () => {
-    if (hasWriteFailed) process.exitCode ||= 1;
+    const isCutShort = isTerminated && process.stdout.writableLength > 0;
+    if (hasWriteFailed || isCutShort) process.exitCode ||= 1;
   });
   // After `2>&1 | head -1`, a message that cannot be written must not prevent a cancellation.
   process.stderr.on("error", () => undefined);

@@ -1,7 +1,14 @@
+import { LOSS_NOTICE } from "@mesh/protocol";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { terminalOf } from "../../src/runtime/terminal.ts";
 import { mesh } from "../support/mesh.ts";
-import { registerNode, runNextTask, startTestServer, type TestServer } from "../support/server.ts";
+import {
+  eventually,
+  registerNode,
+  runNextTask,
+  startTestServer,
+  type TestServer,
+} from "../support/server.ts";
 
 const PRINTED = "\u001b[32mPASS\u001b[0m\r\n\n50%\r100%\u009b\u202e\nend";
 const SAFE = "␛[32mPASS␛[0m\n\n50%␍100%\ufffd\ufffd\nend\n";
@@ -23,8 +30,8 @@ async function written(line: string, tty?: "out" | "err") {
     write: (text: string) => (texts[name] += text),
   });
   const terminal = terminalOf(stream("out"), stream("err"), {});
-  await mesh(line.split(" "), { terminal, env: { MESH_SERVER: server.url } });
-  return texts;
+  const { exitCode } = await mesh(line.split(" "), { terminal, env: { MESH_SERVER: server.url } });
+  return { ...texts, exitCode };
 }
 
 describe("a Job's output", () => {
@@ -51,17 +58,46 @@ describe("a Job's output", () => {
     expect((await running).err).toBe(err);
   });
 
-  it("has its truncation reported outside of a file and of the JSON's text", async () => {
-    await server.mesh(["run", "x", "--name", "long", "--detach"]);
-    const of = await runNextTask(server.client, { node: "n1", exitCode: 0 });
-    const pieces = [
-      { of, number: 0, at: Date.now(), text: "a\n" },
-      { of, number: 1, at: Date.now(), text: "z\n", cut: 7 },
-    ];
+  let count = 0;
+  /** Runs a Job that succeeds after printing these pieces. Returns its name, and what `run` did. */
+  async function printing(...printed: readonly { text: string; cut?: number; number?: number }[]) {
+    count += 1;
+    const name = `prints-${count}`;
+    const running = written(`run x --name ${name}`);
+    const { taskId: of } = await eventually(
+      async () => (await server.client.poll({ node: "n1" })).tasks[0],
+    );
+    const pieces = printed.map((piece, number) => ({ of, number, at: Date.now(), ...piece }));
     await server.client.sendOutput({ node: "n1", pieces });
-    const err = "warning: 7 characters of output were truncated\n";
-    expect(await written("logs long")).toEqual({ out: "a\nz\n", err });
-    const { out } = await written("logs long -o json");
-    expect(JSON.parse(out)).toEqual({ output: "a\nz\n", isIncomplete: true });
+    await runNextTask(server.client, { node: "n1", exitCode: 0 });
+    return { name, ran: await running };
+  }
+
+  it.each([
+    ["is cut", { text: "z\n", cut: 7 }, "7 characters of output were truncated"],
+    ["lacks a piece", { text: "z\n", number: 5 }, "some characters of output were truncated"],
+    ["was lost on its node", { text: `${LOSS_NOTICE}the disk was full\n` }, "volume claim"],
+    ["is not text", { text: "PGDMP\ufffd\n" }, "base64"],
+  ])("that %s fails a command that writes it to a file", async (_, piece, cause) => {
+    const { name, ran } = await printing({ text: "a\n" }, piece);
+    const failure = { out: `a\n${piece.text}`, err: expect.stringContaining(cause) };
+    expect(ran).toEqual({ ...failure, exitCode: 125 });
+    expect(await written(`logs ${name}`)).toEqual({ ...failure, exitCode: 1 });
+    expect((await written(`logs ${name}`, "out")).exitCode).toBe(0);
+    const { out, exitCode } = await written(`logs ${name} -o json`);
+    expect([JSON.parse(out), exitCode]).toEqual([{ output: failure.out, isIncomplete: true }, 1]);
   });
+
+  it("is complete for --tail if the cut is before those lines", async () => {
+    const { name } = await printing({ text: "a\n" }, { text: "x\ny\nz\n", cut: 7 });
+    expect(await written(`logs ${name} --tail 2`)).toMatchObject({ out: "y\nz\n", exitCode: 0 });
+    expect((await written(`logs ${name} --tail 4`)).exitCode).toBe(1);
+  });
+});
+
+it("a file gets all events, and a terminal the newest 100", async () => {
+  for (let i = 0; i < 101; i += 1) await server.client.createNamespace(`n${i}`);
+  const rows = async (tty?: "out") => JSON.parse((await written("get events -o json", tty)).out);
+  await expect.poll(async () => (await rows()).length).toBeGreaterThan(100);
+  expect(await rows("out")).toHaveLength(100);
 });

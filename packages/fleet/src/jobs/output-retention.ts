@@ -1,4 +1,12 @@
-import { type Columns, isActive, keyText } from "@mesh/scheduler/control-plane";
+import {
+  type Columns,
+  isActive,
+  type JobKey,
+  keyText,
+  type Row,
+} from "@mesh/scheduler/control-plane";
+import { insertRows } from "../db/rows.ts";
+import { OUTPUT, OUTPUT_SIZE } from "../db/tables.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { parseTaskId } from "../model/job-ids.ts";
 import { OUTPUT_LIMITS } from "../model/settings.ts";
@@ -13,18 +21,43 @@ const RUN: Columns = [["of", "of_run", "text"]];
 /** A row of `output_sizes`. */
 type Output = { readonly of: string; readonly at: number; readonly size: number };
 
-/** Removes output that is too old or too much. Returns whether more remains. */
+/**
+ * Removes output that is too old or too much. While its Job is stored, an empty chunk says how much
+ * was cut, so that no reader takes it for a run that printed nothing. Returns whether more remains.
+ */
 export async function pruneOutput(fleet: Fleet): Promise<boolean> {
   const { database } = fleet;
   const items = await findExcess(fleet);
   if (items.length === 0) return false;
-  const gone = `where of_run in (select i."of" from ${database.rows(RUN)} i)`;
+  const [pieces, sizes] = [database.table("output"), database.table("output_sizes")];
+  const among = `where of_run in (select i."of" from ${database.rows(RUN)} i)`;
+  const ofJobs = await withStoredJob(fleet, items);
   await database.transact(async (run) => {
-    for (const table of ["output", "output_sizes"] as const) {
-      await run(`delete from ${database.table(table)} ${gone}`, [{ columns: RUN, items }]);
+    const placeholders = await run(
+      `select of_run as "of", max(number) as number, max(at) as at, '' as text,
+          cast(sum(length(text) + coalesce(cut, 0)) as bigint) as cut
+        from ${pieces} ${among} group by of_run`,
+      [{ columns: RUN, items: ofJobs }],
+    );
+    for (const table of [pieces, sizes]) {
+      await run(`delete from ${table} ${among}`, [{ columns: RUN, items }]);
     }
+    if (placeholders.length === 0) return;
+    const empty = placeholders.map(({ of }) => ({ of, size: 0, at: fleet.scheduler.now() }));
+    const insert = (table: string, columns: Columns, rows: readonly Row[]) =>
+      run(`${insertRows(database, table, columns)} on conflict do nothing`, [
+        { columns, items: rows },
+      ]);
+    await insert(pieces, OUTPUT, placeholders);
+    await insert(sizes, OUTPUT_SIZE, empty);
   });
   return items.length === RUNS;
+}
+
+async function withStoredJob(fleet: Fleet, outputs: readonly Output[]): Promise<readonly Output[]> {
+  const keyOf = ({ of }: Output): JobKey => parseTaskId(of).job;
+  const jobs = await loadJobs(fleet, outputs.map(keyOf));
+  return outputs.filter((output) => jobs.has(keyText(keyOf(output))));
 }
 
 /**
@@ -39,7 +72,8 @@ async function findExcess(fleet: Fleet): Promise<readonly Output[]> {
   let left = Number(total?.size);
   const excess: Output[] = [];
   const spared: Output[] = [];
-  const isDue = ({ at }: Output): boolean => left > ofAll || at < scheduler.now() - days * DAY;
+  const isOld = ({ at }: Output): boolean => at < scheduler.now() - days * DAY;
+  const isDue = (output: Output): boolean => left > ofAll || isOld(output);
   const remove = (output: Output): void => {
     excess.push(output);
     left -= output.size;
@@ -53,12 +87,12 @@ async function findExcess(fleet: Fleet): Promise<readonly Output[]> {
     for (const output of page) {
       if (!isDue(output) || excess.length === RUNS) return excess;
       if (kept.has(output.of)) spared.push(output);
-      else remove(output);
+      else if (output.size > 0 || isOld(output)) remove(output);
     }
     after = page[RUNS - 1];
   }
   for (const output of spared.sort((a, b) => b.size - a.size)) {
-    if (left > ofAll && excess.length < RUNS) remove(output);
+    if (left > ofAll && output.size > 0 && excess.length < RUNS) remove(output);
   }
   return excess;
 }

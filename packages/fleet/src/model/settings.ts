@@ -32,4 +32,4 @@ export interface OutputLimits {
   readonly days: number;
 }
 
-export const OUTPUT_LIMITS: OutputLimits = { ofRun: 10_000_000, ofAll: 1_000_000_000, days: 7 };
+export const OUTPUT_LIMITS: OutputLimits = { ofRun: 100_000_000, ofAll: 1_000_000_000, days: 7 };

@@ -192,6 +192,23 @@ describe("what runs print", () => {
     expect(await textsOf(bench, "run-14")).toEqual([]);
   });
 
+  it("that has expired counts as cut for as long as its Job is stored", async () => {
+    const bench = await withHost();
+    const { mesh, host, clock } = bench;
+    await mesh.applyJob("default", { kind: "Job", name: "x", image: IMAGE });
+    await bench.settle();
+    const taskId = await onlyTask(host);
+    await host.report(taskId, { status: "stopped", exitCode: 0 }, "twelve chars");
+    const aWeekLater = async () => {
+      clock.pass(8 * DAY);
+      await pruner(bench.fleet)();
+      return mesh.output(taskId);
+    };
+    for (const _ of [1, 2]) expect(await aWeekLater()).toMatchObject([{ text: "", cut: 12 }]);
+    await mesh.deleteJob("default", "x");
+    expect(await aWeekLater()).toEqual([]);
+  });
+
   it("is taken from the node that has the run, and from no other (S5)", async () => {
     const bench = await withHost();
     const { mesh, host } = bench;

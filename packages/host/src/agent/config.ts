@@ -75,7 +75,7 @@ const DEFAULT_GRACE_SECONDS = 10;
 /** The image of a weekly Job stays, even if one run is skipped. */
 const PRUNE_IMAGES_AFTER_SECONDS = 15 * 86_400;
 /** The rate limit begins only at the length that a server keeps of one run by default. */
-const OUTPUT = { wholeCharacters: 10_000_000, charactersPerSecond: 64 * 1024 };
+const OUTPUT = { wholeCharacters: 100_000_000, charactersPerSecond: 64 * 1024 };
 /** Far above what distributions give to people and services. */
 const ACCOUNT_RANGE = { first: 200_000, last: 265_535 };
 

@@ -1,3 +1,5 @@
+import { LOSS_NOTICE } from "@mesh/protocol";
+
 /** Length of the header before each piece of a multiplexed output stream. */
 const HEADER_BYTES = 8;
 
@@ -29,5 +31,5 @@ export function lastCharacters(text: string, limit: number): string {
 
 /** The line that is added to an output of which an unknown amount was lost. */
 export function lossNotice(reason: string): string {
-  return `\nmesh: some output may be missing: ${reason}\n`;
+  return `\n${LOSS_NOTICE}${reason}\n`;
 }

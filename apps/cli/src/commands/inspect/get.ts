@@ -64,7 +64,10 @@ export function addGetCommand(program: Command, surroundings: Surroundings): voi
       false,
     )
     .option("--since <time>", "only Jobs or runs since then, as 12h, 18:00, yesterday or RFC 3339")
-    .option("--limit <n>", "at most this many rows, or all (default: 100 runs or events, else all)")
+    .option(
+      "--limit <n>",
+      "at most this many rows, or all (default: all; 100 runs or events on a terminal)",
+    )
     .addHelpText(
       "after",
       examples(
@@ -156,7 +159,7 @@ async function listResource(
   const { client, namespace } = context;
   const { names } = options;
   const reading: Reading = { now: context.surroundings.now(), reader: context.reader };
-  const limit = limitOf(resource, options);
+  const limit = limitOf(context, resource, options);
   const list = lister(context, limit);
   switch (resource) {
     case "jobs": {
@@ -284,9 +287,14 @@ function sinceOf(
 const sinceText = ({ reader }: Context, since: number | undefined): string =>
   since === undefined ? "" : ` since ${localText(since, reader)}`;
 
-/** Histories are cut at their newest 100 rows by default; other lists are shown whole. */
-function limitOf(resource: (typeof listed)[number], options: GetOptions): number {
-  const { limit = resource === "runs" || resource === "events" ? "100" : "all" } = options;
+/** On a terminal, histories are cut at their newest 100 rows by default. */
+function limitOf(
+  { surroundings }: Context,
+  resource: (typeof listed)[number],
+  options: GetOptions,
+): number {
+  const isHistory = resource === "runs" || resource === "events";
+  const { limit = isHistory && !surroundings.terminal.verbatim?.out ? "100" : "all" } = options;
   if (limit === "all") return Number.POSITIVE_INFINITY;
   return parseCount(limit, { option: "--limit", least: 1, most: 1_000_000 });
 }

@@ -8,6 +8,7 @@ import { failedStart } from "../../describe/job.ts";
 import { badInput, cannot } from "../../errors/command-error.ts";
 import { failureOf, isNotFound } from "../../errors/report.ts";
 import { followAttempt, followAttempts } from "../../follow/attempts.ts";
+import { checked } from "../../follow/completeness.ts";
 import { moduleOutput, type Printer } from "../../follow/module-output.ts";
 import { destinationOf, printOutput, warnOfLostNode } from "../../follow/output.ts";
 import { createTail } from "../../follow/tail.ts";
@@ -82,22 +83,22 @@ export function addLogsCommand(program: Command, surroundings: Surroundings): vo
           : await findKind(context, resource, name, options);
       checkOptions(context, kind, options);
       const texts: string[] = [];
-      const { print, isVerbatim } = context.json
-        ? { print: (text: string) => void texts.push(text), isVerbatim: true }
-        : destinationOf(surroundings.terminal, "out");
+      const toJson = { print: (text: string) => void texts.push(text), isVerbatim: true };
+      const destination = checked(
+        context.json ? toJson : destinationOf(surroundings.terminal, "out"),
+      );
       const ask: Ask = options.follow ? createRetry(context) : (question) => question();
-      let isIncomplete: true | undefined;
-      const onIncomplete = (): void => {
-        isIncomplete = true;
-      };
       const { client } = context;
-      const following = { context, client, ask, print, isVerbatim, since, onIncomplete };
-      const tail = count === undefined ? undefined : createTail(count, print);
-      const tailing = tail && { print: tail.print, onCaughtUp: tail.flush };
+      const following = { context, client, ask, since, ...destination };
+      const tail = count === undefined ? undefined : createTail(count, destination);
+      const tailing = tail && { ...tail, onCaughtUp: tail.flush };
       await printLogs({ ...following, ...tailing }, options.follow);
       tail?.flush();
+      const help = destination.helpIfIncomplete();
+      const isIncomplete = help === undefined ? undefined : true;
       if (context.json)
         surroundings.terminal.out(jsonText({ output: texts.join(""), isIncomplete }, 2));
+      if (isIncomplete) throw cannot("output.incomplete", "the output is incomplete", help);
     });
 }
 
