@@ -41,7 +41,8 @@ const jobIds = async ({ mesh }: Scene): Promise<readonly string[]> =>
   (await mesh.jobs("shop")).map(({ state }) => state.job.id);
 
 async function outputs({ database }: Scene): Promise<readonly unknown[]> {
-  const text = `select distinct of_run from ${database.table("output")} order by of_run`;
+  const text = `select distinct of_run from ${database.table("output")}
+    where text <> '' order by of_run`;
   return (await database.run(text, [])).map((row) => row.of_run);
 }
 
