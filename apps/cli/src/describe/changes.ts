@@ -15,7 +15,7 @@ import { fromNow, localText } from "../output/times.ts";
 import type { StepResult } from "../runtime/batch.ts";
 import type { Context } from "../runtime/command-context.ts";
 import { asApplied, effectLines } from "./effects.ts";
-import { planModule, staleLines, staleServices } from "./stale-services.ts";
+import { planModule, restartLines, staleLines, staleServices } from "./stale-services.ts";
 
 /** What changed, or would change: old and new values, and what follows from them. */
 export function describeChanges(
@@ -46,6 +46,7 @@ export function describeChanges(
       : [...valueLines(context, changes), ...timeLines(context, manifest, response)];
   const all = [
     ...lines,
+    ...(nodes?.length ? restartLines(before, manifest) : []),
     ...[...effectLines(context, manifest, response), ...staleLines(notRestarted)].map((line) =>
       context.paint(line, "yellow"),
     ),

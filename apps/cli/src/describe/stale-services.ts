@@ -37,6 +37,24 @@ export function staleServices(
   before: Manifest | undefined,
   after: Manifest,
 ): readonly StaleService[] {
+  return withChangedFiles(before, after).flatMap(({ isRestarted, ...stale }) =>
+    isRestarted ? [] : stale,
+  );
+}
+
+/** A line for each service that its node restarts, because it mounts a changed file by itself. */
+export function restartLines(before: Manifest | undefined, after: Manifest): readonly string[] {
+  return withChangedFiles(before, after)
+    .filter(({ isRestarted }) => isRestarted)
+    .map(({ service, files }) =>
+      printable(`service ${service} restarts for the change of ${files.join(", ")}`),
+    );
+}
+
+function withChangedFiles(
+  before: Manifest | undefined,
+  after: Manifest,
+): readonly (StaleService & { readonly isRestarted: boolean })[] {
   if (before === undefined || after.kind !== "Module") return [];
   const steps = planModule(before, after);
   return steps.flatMap((step, index) => {
@@ -47,7 +65,8 @@ export function staleServices(
       .slice(step.action === "keep" ? 0 : index)
       .flatMap(changedFile)
       .filter((path) => volumes.some(({ source }) => `${path}/`.startsWith(`${source}/`)));
-    return files.length === 0 ? [] : [{ service, files }];
+    const isRestarted = volumes.some(({ source }) => files.includes(source));
+    return files.length === 0 ? [] : [{ service, files, isRestarted }];
   });
 }
 
@@ -65,6 +84,6 @@ export function staleLines(stale: readonly StaleService[]): readonly string[] {
         `warning: service ${service} is not restarted for the change of ${files.join(", ")}`,
       ),
     ),
-    "to restart one, change it too, such as a variable REVISION; it must come after its files",
+    "it sees the new file; to restart one as well, mount the file instead of its directory",
   ];
 }

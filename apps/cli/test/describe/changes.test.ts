@@ -126,8 +126,9 @@ it("diff and apply name the running services that a changed file does not restar
   await server.client.assignModule("site", "site-1");
   for (const command of [diff, apply]) {
     const ran = await command(version("2"));
-    expect(named(ran)).toEqual(["early", "web", "single"]);
-    expect(ran.out).toContain("to restart one, change it too");
+    expect(named(ran)).toEqual(["early", "web"]);
+    expect(ran.out).toContain(`service single restarts for the change of ${root}/app.conf`);
+    expect(ran.out).toContain("mount the file instead of its directory");
   }
 });
 

@@ -75,7 +75,9 @@ export function createAppliers(context: ApplierContext): Appliers {
         if (resource.type !== "container") return;
         const container = { module, account, resource };
         if ("previous" in step && step.action !== "keep") {
-          await removeKinds(context, module, resource.name, othersThan(containerKind(resource)));
+          // A record without a hash belongs to a service whose mounted file was replaced.
+          const kinds = step.previous?.hash === "" ? KINDS : othersThan(containerKind(resource));
+          await removeKinds(context, module, resource.name, kinds);
         }
         await applyContainer(context, attempts, container, step.action);
       },

@@ -1,5 +1,6 @@
 import {
   type AppliedState,
+  containerKind,
   type DeclaredStep,
   type HostDeclaration,
   type HostModule,
@@ -188,8 +189,10 @@ async function pass(
     worker.state = "applying";
     settle();
   }
+  let needsRestarts = false;
   for (const step of plan.steps) {
     if (worker.dirty || signal.aborted) return undefined;
+    needsRestarts = outdateServices(context, step, plan.steps) || needsRestarts;
     try {
       await takeStep(context.appliers, step);
     } catch (error) {
@@ -203,7 +206,35 @@ async function pass(
       journal.setApplied(module, next.resources);
     });
   }
+  // The next pass restarts them, so each does so once, and with all its files.
+  worker.dirty ||= needsRestarts;
   return undefined;
+}
+
+/**
+ * A mount of a single file keeps showing the old content. So before a file is replaced, the
+ * services that mount it are recorded as not applied. Returns whether there are any.
+ */
+function outdateServices(
+  { journal, clock }: ReconcilerContext,
+  step: PlanStep,
+  steps: readonly PlanStep[],
+): boolean {
+  if (step.action !== "update" || step.resource.type !== "file") return false;
+  const { path } = step.resource;
+  const services = steps.filter((one) => {
+    if (one.action === "remove" || one.resource.type !== "container") return false;
+    const isService = containerKind(one.resource) === "service";
+    return isService && one.resource.volumes.some(({ source }) => source === path);
+  });
+  for (const service of services) {
+    const next = recordStep(appliedOf(journal, step.module), service, {
+      at: clock.now(),
+      hasFailed: true,
+    });
+    journal.transaction(() => journal.setApplied(step.module, next.resources));
+  }
+  return services.length > 0;
 }
 
 async function takeStep(appliers: Appliers, step: PlanStep): Promise<void> {

@@ -3,7 +3,12 @@ import { formatManifestYaml } from "@mesh/declaration/yaml";
 import { type ApplyAnswer, type CronJobView, isApiError } from "@mesh/protocol";
 import type { Command } from "commander";
 import { activeRunLines, asApplied, effectLines, runOnceLines } from "../../describe/effects.ts";
-import { type StaleService, staleLines, staleServices } from "../../describe/stale-services.ts";
+import {
+  restartLines,
+  type StaleService,
+  staleLines,
+  staleServices,
+} from "../../describe/stale-services.ts";
 import { CommandError } from "../../errors/command-error.ts";
 import { failureOf, isNotFound } from "../../errors/report.ts";
 import { resolveNames } from "../../import/resolve-names.ts";
@@ -116,7 +121,11 @@ async function compare(
     const stored = before && (await client.module(manifest.module).catch(comparisonFailed));
     if (!stored?.nodes.length) return { ...compared, notes: [] };
     const notRestarted = staleServices(before, manifest);
-    const notes = [...runOnceLines(before, manifest), ...staleLines(notRestarted)];
+    const notes = [
+      ...runOnceLines(before, manifest),
+      ...restartLines(before, manifest),
+      ...staleLines(notRestarted),
+    ];
     return { ...compared, notRestarted, notes };
   }
   try {
