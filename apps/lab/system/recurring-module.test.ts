@@ -224,6 +224,13 @@ onEngine("a real module recurs on a real engine", () => {
     expect(JSON.stringify(await Promise.all(views))).not.toContain("t0ken");
   });
 
+  it("an invalid schedule is refused, and so is one beside run-once (R1, R2)", async () => {
+    const edited = (fields: string) => kometa(world.image).replace('"0 0 29 2 *"', fields);
+    await expect(world.apply(edited('"0 24 * * *"'))).rejects.toThrow("cron.range");
+    const both = edited('"0 3 * * *"\n    run-once: true');
+    await expect(world.apply(both)).rejects.toThrow("run.exclusive");
+  });
+
   it("an operator sees the runs with mesh", async () => {
     const { code, stdout } = await world.mesh("get", "runs");
     expect(code).toBe(0);

@@ -168,7 +168,7 @@ function alignBackoffLimit(
   return canRespell ? is.backoffLimit : was.backoffLimit;
 }
 
-/** Like `align`, for the `resources` of two Jobs. The default of a limit depends on each request. */
+/** Like `align`, for the `resources` of two Jobs. A default limit depends on its request. */
 function alignResources(
   changes: ManifestChange[],
   sides: Pick<Pair, "before" | "after">,

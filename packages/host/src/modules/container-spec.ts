@@ -55,7 +55,7 @@ export function createContainerSpecs({
     hostname: node,
   });
   // Docker ignores a memory limit that it cannot enforce, but refuses such a cpu limit. Placement
-  // keeps a new Job away, but a module cannot go elsewhere. The host's own maximum is never dropped.
+  // keeps a new Job away, but a module cannot go elsewhere. The host's maximum is never dropped.
   const enforceable = (spec: ContainerSpec): ContainerSpec =>
     defaults.cpuMillicores === "none" && health.unenforced().includes("cpu")
       ? { ...spec, cpuMillicores: "none" }

@@ -105,7 +105,7 @@ export function limitOf(resources: Resources | undefined, kind: ResourceKind): s
   return resources?.limits?.[kind] ?? resources?.[kind] ?? "none";
 }
 
-/** The resources with both requests. A default request gets its limit written out, as it sets none. */
+/** Fills in the default requests, each with an explicit limit, as it must not imply one. */
 export function withDefaultRequests(resources: Resources = {}): Resources {
   const { cpu = DEFAULT_REQUESTS.cpu, memory = DEFAULT_REQUESTS.memory } = resources;
   const unset = RESOURCE_KINDS.filter((kind) => resources[kind] === undefined);
