@@ -167,7 +167,7 @@ async function failExpiredTasks(
 }
 
 const MAY_GO_ON =
-  "if the node is only cut off, the attempt goes on there, and the Job resumes when the node is back";
+  "if the node is only cut off, the attempt goes on, and the Job resumes when the node is back";
 
 /** The Job's own tolerance, or else the node's, in milliseconds. */
 function toleranceOf(job: StoredJob, nodeMs: number): number {
