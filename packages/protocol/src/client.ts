@@ -30,7 +30,6 @@ import type {
   ContainerRunView,
   CronJobView,
   DecisionView,
-  DryRun,
   EventView,
   HealthView,
   JobView,
@@ -39,6 +38,7 @@ import type {
   NodeView,
   OutputPiece,
   OwnersView,
+  Preview,
   PruneAnswer,
   PruneOptions,
   ReceiverResult,
@@ -170,7 +170,7 @@ export interface MeshClient extends DashboardCalls {
     since?: number | undefined;
     limit?: number | undefined;
   }): Promise<readonly RunView[]>;
-  applyModule(manifest: ModuleManifest, options?: DryRun): Promise<ApplyAnswer>;
+  applyModule(manifest: ModuleManifest, options?: Preview): Promise<ApplyAnswer>;
   modules(): Promise<readonly ModuleView[]>;
   module(name: string): Promise<ModuleView>;
   /** The run-once steps that have ended or printed, also those of a deleted module. */

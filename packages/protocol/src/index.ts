@@ -67,6 +67,7 @@ export type {
   NodeView,
   OutputPiece,
   OwnersView,
+  Preview,
   PruneAnswer,
   PruneOptions,
   ReceiverResult,

@@ -131,6 +131,8 @@ export interface StepView {
 export interface ModuleView {
   readonly module: string;
   readonly manifest: ModuleManifest;
+  /** For a read-only token, files that are not world-readable have a placeholder as `content`. */
+  readonly hasHiddenFiles?: boolean;
   readonly updatedAt: number;
   readonly nodes: readonly string[];
 }
@@ -243,10 +245,13 @@ export interface ApplyJobOptions extends DryRun {
   readonly replace?: boolean | undefined;
 }
 
-/** With `owner`, a prune for that owner may delete the CronJob. One of another owner is refused. */
-export interface ApplyCronJobOptions extends DryRun {
+export interface Preview extends DryRun {
   /** Like `dryRun`, but a read-only token may use it. */
   readonly preview?: boolean | undefined;
+}
+
+/** With `owner`, a prune for that owner may delete the CronJob. One of another owner is refused. */
+export interface ApplyCronJobOptions extends Preview {
   readonly owner?: string | undefined;
 }
 

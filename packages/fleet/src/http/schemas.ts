@@ -83,7 +83,7 @@ export const tasksQuery = v.strictObject({ limit: limit(500), cursor, job: v.opt
 export const decisionsQuery = v.strictObject({ limit: limit(20), cursor });
 const yesOrNo = v.optional(v.picklist(["true", "false"]), "false");
 /** With `dryRun` nothing is stored, and the response is the same. */
-export const applyQuery = v.strictObject({ dryRun: yesOrNo });
+export const applyQuery = v.strictObject({ dryRun: yesOrNo, preview: yesOrNo });
 const owner = v.pipe(
   v.string(),
   // biome-ignore lint/suspicious/noControlCharactersInRegex: an owner is printed and stored

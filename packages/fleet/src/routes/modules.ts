@@ -4,7 +4,7 @@ import { backUp } from "../db/backup.ts";
 import { keyNumber, pager } from "../db/paging.ts";
 import { serverEvent } from "../events/feed.ts";
 import { actingAs } from "../http/actor.ts";
-import { actorOf } from "../http/auth.ts";
+import { actorOf, isReadOnly } from "../http/auth.ts";
 import type { Routes } from "../http/context.ts";
 import { signalOf } from "../http/context.ts";
 import {
@@ -28,6 +28,11 @@ import {
   readModule,
   readModules,
 } from "../nodes/modules.ts";
+import {
+  hidePrivateFiles,
+  refuseHiddenFiles,
+  withoutPrivateFiles,
+} from "../nodes/private-files.ts";
 import { readSteps } from "../nodes/steps.ts";
 import { METRICS_TYPE } from "../observability/metrics.ts";
 import { createNamespace, readNamespaces } from "../resources/namespaces.ts";
@@ -48,20 +53,28 @@ interface OnNode {
 
 /** Modules, and which nodes have them. */
 export const moduleRoutes: Routes = (app) => {
-  app.put<OneName>("/v1/modules/:name", async ({ fleet, params: { name }, query, body }) => {
-    const { dryRun } = parseInput(applyQuery, query);
+  const one = "/v1/modules/:name";
+  const config = { allowsPreview: true };
+  app.put<OneName>(one, { config }, async ({ fleet, caller, params: { name }, query, body }) => {
+    const { dryRun, preview } = parseInput(applyQuery, query);
     const admitted = admit("Module", body);
     checkPathName(name, admitted.manifest.module, "/module");
-    return applyModule(fleet, admitted, { dryRun: dryRun === "true" });
+    if (preview !== "true") refuseHiddenFiles(admitted.manifest);
+    const storesNothing = dryRun === "true" || preview === "true";
+    const answer = await applyModule(fleet, admitted, { dryRun: storesNothing });
+    if (answer.before === undefined || !isReadOnly(caller)) return answer;
+    return { ...answer, before: hidePrivateFiles(answer.before, admitted.manifest) };
   });
 
-  app.get("/v1/modules", async ({ fleet, query }) => {
-    return readModules(fleet, parseInput(listQuery, query));
+  app.get("/v1/modules", async ({ fleet, caller, query }) => {
+    const page = await readModules(fleet, parseInput(listQuery, query));
+    return isReadOnly(caller) ? { ...page, items: page.items.map(withoutPrivateFiles) } : page;
   });
 
-  app.get<OneName>("/v1/modules/:name", async ({ fleet, params: { name }, query }) => {
+  app.get<OneName>(one, async ({ fleet, caller, params: { name }, query }) => {
     parseInput(noQuery, query);
-    return readModule(fleet, name);
+    const view = await readModule(fleet, name);
+    return isReadOnly(caller) ? withoutPrivateFiles(view) : view;
   });
 
   app.get<OneName>("/v1/modules/:name/steps", async ({ fleet, params: { name }, query }) => {

@@ -171,8 +171,12 @@ async function storedOf(
 ): Promise<Manifest | undefined> {
   try {
     switch (manifest.kind) {
-      case "Module":
-        return (await client.module(manifest.module)).manifest;
+      case "Module": {
+        const stored = await client.module(manifest.module);
+        if (!stored.hasHiddenFiles) return stored.manifest;
+        // Only the server can tell which of the hidden files differ.
+        return (await client.applyModule(manifest, { preview: true })).before ?? manifest;
+      }
       case "Job": {
         const { state } = await client.job(namespace, manifest.name);
         return { kind: "Job", ...state.job.spec };
