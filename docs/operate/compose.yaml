@@ -1,4 +1,5 @@
 # PostgreSQL, a server and an agent on one machine.
+#   install -m 600 /dev/null .env
 #   printf 'POSTGRES_PASSWORD=%s\nMESH_OPERATOR_TOKEN=%s\n' $(openssl rand -hex 24) \
 #     $(openssl rand -hex 24) > .env
 #   docker compose up -d

@@ -15,7 +15,7 @@ import { build } from "esbuild";
 import { expect, it, onTestFinished } from "vitest";
 import { eventually, startWorld } from "../src/index.ts";
 import { removeFolder, temporaryFolder } from "../src/temporary-folder.ts";
-import { onEngine, services, untilExists } from "./scenario.ts";
+import { foundByNobody, onEngine, services, untilExists } from "./scenario.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 
@@ -59,10 +59,12 @@ onEngine("an agent of 0.5.0", () => {
     const signals = await temporaryFolder("signals");
     onTestFinished(() => removeFolder(signals));
     chmodSync(signals, 0o755);
+    const dataDir = join(folder, "data");
     const { agent } = await world.addNode(
       "ams",
       {
-        ...(kind === "raw-exec" && { engine: { kind }, dataDir: join(folder, "data") }),
+        ...(kind === "raw-exec" && { engine: { kind } }),
+        dataDir,
         offers: { folders: { signals: { path: signals } } },
       },
       ["sh", "-c", choose, released],
@@ -87,6 +89,7 @@ onEngine("an agent of 0.5.0", () => {
     expect(readFileSync(`/proc/${agent.pid()}/cmdline`, "utf8")).toContain(released);
 
     await agent.kill();
+    expect(foundByNobody(dataDir, "finishes")).not.toEqual([]);
     rmSync(released);
     await agent.start();
     writeFileSync(join(signals, "go"), "");
@@ -94,6 +97,7 @@ onEngine("an agent of 0.5.0", () => {
     expect(await reaches("finishes", "succeeded")).toMatchObject({ attempts: 1 });
     expect((await world.mesh("logs", "finishes")).stdout).toBe("before\nafter\n");
     await reaches("cancelled", "cancelled");
+    expect(foundByNobody(dataDir, "")).toEqual([]);
   });
 });
 

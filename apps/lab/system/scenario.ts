@@ -1,3 +1,6 @@
+import { spawnSync } from "node:child_process";
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
 import { describe, expect } from "vitest";
 import type { Container, ServiceEnvironment, World } from "../src/index.ts";
 
@@ -37,3 +40,19 @@ export async function expectEvent({ client }: World, message: RegExp): Promise<v
 
 /** A service that does nothing, and ends at once when it is asked to. */
 export const idle = shell("trap 'exit 0' TERM; while :; do sleep 1 & wait $!; done");
+
+/** The files below a folder, without following links. */
+export const filesIn = (folder: string): string[] =>
+  readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
+    const path = join(folder, entry.name);
+    if (entry.isDirectory()) return filesIn(path);
+    return entry.isFile() ? [path] : [];
+  });
+
+/** The files below a folder in which the user `nobody` finds the text, given all their names. */
+export function foundByNobody(folder: string, text: string): string[] {
+  const nobody = { uid: 65_534, gid: 65_534, encoding: "utf8" } as const;
+  const { stdout, error } = spawnSync("grep", ["-lsF", "-e", text, ...filesIn(folder)], nobody);
+  if (error !== undefined) throw error;
+  return stdout.split("\n").filter(Boolean);
+}

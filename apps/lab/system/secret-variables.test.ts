@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { eventually, startWorld } from "../src/index.ts";
 import { removeFolder, temporaryFolder } from "../src/temporary-folder.ts";
-import { onEngine, services, untilExists } from "./scenario.ts";
+import { filesIn, onEngine, services, untilExists } from "./scenario.ts";
 
 /** Empty for a file or process that has gone meanwhile. */
 function read(path: string): string {
@@ -14,13 +14,6 @@ function read(path: string): string {
     return "";
   }
 }
-
-const filesIn = (folder: string): string[] =>
-  readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
-    const path = join(folder, entry.name);
-    if (entry.isDirectory()) return filesIn(path);
-    return entry.isFile() ? [path] : [];
-  });
 
 onEngine("a secret as a variable", () => {
   it.each(["docker", "raw-exec"])("reaches its process on %s, and nothing else", async (kind) => {

@@ -62,7 +62,7 @@ export function recoverMovedState({ path, serverDir }: DevFolder): string | unde
 
 /** Records which process uses the folder, only to improve a second process's error message. */
 export function writeNote(folder: DevFolder, note: { pid: number; url: string }): void {
-  writeFileSync(join(folder.path, "dev.json"), `${JSON.stringify(note)}\n`);
+  writeFileSync(join(folder.path, "dev.json"), `${JSON.stringify(note)}\n`, { mode: 0o600 });
 }
 
 export function removeNote(folder: DevFolder): void {

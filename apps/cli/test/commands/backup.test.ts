@@ -14,7 +14,7 @@ afterAll(() => server.stop());
 describe("mesh backup", () => {
   it("saves the state for its owner alone, in place of an earlier backup", async () => {
     const file = join(server.folder, "mesh.backup");
-    writeFileSync(file, "earlier");
+    for (const path of [file, `${file}.part`]) writeFileSync(path, "earlier", { mode: 0o644 });
     const { out, exitCode } = await server.mesh(["backup", "mesh.backup", "--token", OPERATOR]);
     expect([exitCode, out]).toEqual([
       0,

@@ -1,4 +1,13 @@
-import { closeSync, existsSync, mkdirSync, openSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { StartError } from "../errors/start-error.ts";
 
@@ -34,7 +43,7 @@ export function openDataFolder(dataDir: string): string {
     if (!existsSync(dataDir)) mkdirSync(dataDir, { mode: 0o700 });
     // The database holds secrets, so only its owner may read it.
     for (const one of [file, `${file}-lock`]) closeSync(openSync(one, "a", 0o600));
-    writeFileSync(note, NOTE_TEXT);
+    writeFileSync(note, NOTE_TEXT, { mode: 0o600 });
   } catch (error) {
     throw new StartError(
       "data-dir.not-writable",
@@ -44,4 +53,34 @@ export function openDataFolder(dataDir: string): string {
     );
   }
   return file;
+}
+
+/** The databases of every release, with their logs, locks and earlier copies. */
+const OWN_FILE = /^(mesh\.db|server\.db|server\.lock)/;
+
+/**
+ * Closes the server's files to other users, as after a copy by hand, and the folder too unless
+ * something else is in it. Returns the files that stay open, such as those of another owner.
+ */
+export function protectDataFolder(dataDir: string): readonly string[] {
+  let names: readonly string[];
+  try {
+    names = readdirSync(dataDir).filter((name) => name !== NOTE && name !== "lost+found");
+  } catch {
+    // Opening the folder creates it, or reports why it cannot be used.
+    return [];
+  }
+  const own = names.filter((name) => OWN_FILE.test(name));
+  if (own.length === names.length) closeToOthers(dataDir);
+  return own.map((name) => join(dataDir, name)).filter((file) => !closeToOthers(file));
+}
+
+function closeToOthers(path: string): boolean {
+  try {
+    const { mode } = statSync(path);
+    if ((mode & 0o077) !== 0) chmodSync(path, mode & 0o7700);
+    return true;
+  } catch {
+    return !existsSync(path);
+  }
 }

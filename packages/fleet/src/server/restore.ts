@@ -1,15 +1,25 @@
-import { existsSync, mkdirSync, renameSync, rmSync, statSync } from "node:fs";
-import { copyFile, open } from "node:fs/promises";
+import {
+  createReadStream,
+  createWriteStream,
+  existsSync,
+  mkdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { open } from "node:fs/promises";
+import { pipeline } from "node:stream/promises";
 import { isStoreError, type Store } from "@mesh/scheduler";
 import { type ControlPlane, createControlPlane } from "@mesh/scheduler/control-plane";
 import { lockSqlite, sqliteStore } from "@mesh/scheduler/sqlite";
 import { systemZones } from "@mesh/zones";
 import { DatabaseSync } from "@photostructure/sqlite";
-import { databaseFileOf, earlierCopyOf } from "../db/data-dir.ts";
+import { databaseFileOf, earlierCopyOf, protectDataFolder } from "../db/data-dir.ts";
 import { isStartError, StartError } from "../errors/start-error.ts";
 import { holdRestoredJobs } from "../jobs/restored.ts";
 import { holdRestoredNodes } from "../nodes/hold.ts";
-import { format1FileOf, lockFormat1 } from "../upgrade/format1-file.ts";
+import { createPrivateFile, format1FileOf, lockFormat1 } from "../upgrade/format1-file.ts";
 import type { ServerConfig } from "./config.ts";
 import { openFleet } from "./open-fleet.ts";
 import { cannotOpen, openStore, SERVER_NAME } from "./start.ts";
@@ -76,14 +86,13 @@ async function restoreFile(
   const lock = await lockFolder(dataDir);
   const fresh = `${file}-restored`;
   try {
-    await copyFile(backup, fresh).catch((error: Error) => {
+    await copyPrivately(backup, fresh).catch((error: Error) => {
       const text = `cannot copy ${backup}: ${error.message}`;
       throw new StartError("restore.unusable", text, "specify a backup file", error);
     });
     await check(fresh, backup);
     const schedules = await settle(sqliteStore(fresh, { now }), catchUp, { dataDir });
     const handle = await open(fresh, "r+");
-    await handle.chmod(0o600);
     await handle.sync();
     await handle.close();
     const before = setAside(file, now?.() ?? Date.now());
@@ -95,11 +104,20 @@ async function restoreFile(
   }
 }
 
+/** `copyFile` would give the copy, and so its log, the mode of the backup. */
+async function copyPrivately(from: string, to: string): Promise<void> {
+  createPrivateFile(to);
+  await pipeline(createReadStream(from), createWriteStream(to, { flags: "r+" }));
+}
+
 async function lockFolder(dataDir: string) {
   try {
     mkdirSync(dataDir, { recursive: true, mode: 0o700 });
+    protectDataFolder(dataDir);
     if (existsSync(format1FileOf(dataDir))) lockFormat1(dataDir).close();
-    return await lockSqlite(databaseFileOf(dataDir));
+    const file = databaseFileOf(dataDir);
+    if (!existsSync(`${file}-lock`)) writeFileSync(`${file}-lock`, "", { flag: "a", mode: 0o600 });
+    return await lockSqlite(file);
   } catch (error) {
     if (isStartError(error)) throw error;
     if (isStoreError(error)) throw cannotOpen(error, { dataDir });

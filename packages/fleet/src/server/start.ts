@@ -9,7 +9,7 @@ import { decodeText } from "@mesh/text";
 import { staleZonesWarning, systemZones } from "@mesh/zones";
 import type { FastifyInstance } from "fastify";
 import { removeCopy } from "../db/backup.ts";
-import { databaseFileOf, openDataFolder } from "../db/data-dir.ts";
+import { databaseFileOf, openDataFolder, protectDataFolder } from "../db/data-dir.ts";
 import { isUpgraded } from "../db/upgraded-database.ts";
 import { StartError } from "../errors/start-error.ts";
 import { type Disk, openDisk } from "../observability/health.ts";
@@ -49,6 +49,9 @@ export async function startServer(config: ServerConfig): Promise<RunningServer> 
     for (const step of undo.splice(0).reverse()) await step();
   };
   try {
+    for (const path of dataDir === undefined ? [] : protectDataFolder(dataDir)) {
+      log.warn({ path }, "cannot close this file to other users: make the server's user its owner");
+    }
     const upgradeMessages = dataDir === undefined ? [] : await upgradeDataFolder(dataDir, now());
     for (const message of upgradeMessages) log.warn(message);
     const { store, close, disk } = await openStore(settings);

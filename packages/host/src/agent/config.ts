@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
-import { accessSync, constants, existsSync, mkdirSync, realpathSync, statSync } from "node:fs";
+import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { cpus, hostname, totalmem } from "node:os";
-import { dirname, join, resolve } from "node:path";
+import { dirname, join } from "node:path";
 import { engineZones } from "@mesh/cron";
 import type { HostBound } from "@mesh/declaration";
 import { isLabel } from "@mesh/input";
@@ -11,6 +11,7 @@ import type { ImagesWithoutInit } from "../engine/docker/podman-init.ts";
 import { type Clock, readBootId } from "../runtime/clock.ts";
 import type { HostSettings } from "../runtime/settings.ts";
 import { StartError } from "../runtime/start-error.ts";
+import { openDataDir } from "./data-dir.ts";
 import { type OffersConfig, readOffers } from "./offers.ts";
 
 /** What runs containers: a container engine's socket, or the host's own processes. */
@@ -124,7 +125,12 @@ export function settingsOf(config: AgentConfig): HostSettings {
       cpuMillicores: cpus().length * 1000,
       memoryBytes: totalmem(),
     },
-    bound: { ...base, ...present(bound), maximum, rawExec: engine.kind === "raw-exec" },
+    bound: {
+      ...base,
+      ...present(bound),
+      maximum,
+      rawExec: engine.kind === "raw-exec",
+    },
     offers: readOffers(config.offers ?? {}, { ...config, ...folders, roots, socketPath }),
     defaults: {
       // Docker refuses more cpus than there are.
@@ -180,21 +186,5 @@ function isWritable(folder: string): boolean {
     return true;
   } catch {
     return false;
-  }
-}
-
-function openDataDir(path: string): string {
-  try {
-    // Processes of other accounts pass through to their own folders, and list nothing.
-    mkdirSync(resolve(path), { recursive: true, mode: 0o711 });
-    accessSync(path, constants.W_OK | constants.X_OK);
-    return realpathSync(path);
-  } catch (error) {
-    throw new StartError(
-      "data-dir.not-writable",
-      `the data folder ${path} cannot be written`,
-      "make it writable for the agent, or name another one with MESH_AGENT_DATA_DIR",
-      error,
-    );
   }
 }

@@ -73,7 +73,7 @@ export function rememberEngine(known: KnownEngine, dataDir: string): void {
   const text = JSON.stringify(known);
   if (text === JSON.stringify(lastEngine(dataDir))) return;
   try {
-    writeFileSync(join(dataDir, FILE), text);
+    writeFileSync(join(dataDir, FILE), text, { mode: 0o600 });
   } catch {
     // A full disk must not keep the agent from starting.
   }

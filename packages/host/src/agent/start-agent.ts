@@ -19,6 +19,7 @@ import { folderProbe } from "../tasks/folder-probe.ts";
 import { type FolderCheck, folderCheck } from "../tasks/offered-folders.ts";
 import { secretFiles } from "../tasks/secrets.ts";
 import { type AgentConfig, prefersRuntimeFolder, RUNTIME_FOLDER, settingsOf } from "./config.ts";
+import { protectDataDir } from "./data-dir.ts";
 import { diskCheck } from "./health.ts";
 import { startHost } from "./host.ts";
 import { type KnownEngine, reachEngine, rememberEngine } from "./known-engine.ts";
@@ -64,6 +65,7 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
   if (known !== undefined) rememberEngine(known, config.dataDir);
   const owner = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
   const isRoot = owner.uid === 0;
+  protectDataDir(config.dataDir, { hasOtherUsers: isRoot && !engine.isolates, log });
   const mapsAccounts = isRoot && config.accounts !== "own";
   if (mapsAccounts) warnOfAccounts(journal.accounts(), settings, log);
   if (!engine.isolates) {

@@ -1,4 +1,5 @@
 import { randomUUID } from "node:crypto";
+import { closeSync, openSync } from "node:fs";
 import { isScheduleStateError, parseScheduleState } from "@mesh/concurrency";
 import type { AppliedResource, HostDeclaration } from "@mesh/declaration";
 import type { Report } from "@mesh/protocol";
@@ -130,6 +131,7 @@ function open(file: string): DatabaseSyncInstance {
   let database: DatabaseSyncInstance | undefined;
   try {
     releaseRoomOfLog(file);
+    createPrivateFile(file);
     database = new DatabaseSync(file);
     database.exec(`pragma busy_timeout = 250; pragma locking_mode = exclusive;
       pragma journal_mode = wal; pragma synchronous = full; pragma wal_autocheckpoint = 250`);
@@ -141,6 +143,16 @@ function open(file: string): DatabaseSyncInstance {
   } catch (error) {
     database?.close();
     throw asStartError(file, error);
+  }
+}
+
+/** The journal holds the files of modules. SQLite gives its log the mode of this file. */
+function createPrivateFile(file: string): void {
+  try {
+    // Closing a descriptor of an existing file would release this process's lock on it.
+    if (file !== ":memory:") closeSync(openSync(file, "wx", 0o600));
+  } catch {
+    // The file exists, or opening the journal reports why it cannot be created.
   }
 }
 

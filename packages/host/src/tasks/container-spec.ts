@@ -1,5 +1,5 @@
 import { chmodSync, chownSync, existsSync, mkdirSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import {
   type HostBound,
   parseQuantity,
@@ -166,7 +166,8 @@ function claimMounts(
           `restore that folder, or start empty: mesh delete claim ${claim} -n ${namespace}`,
       );
     }
-    mkdirSync(source, { recursive: true, mode: 0o711 });
+    mkdirSync(dirname(source), { recursive: true, mode: 0o711 });
+    mkdirSync(source, { recursive: true, mode: 0o700 });
     // Check the owner even if the folder existed: an agent may have been killed after creating it.
     const isRoot = process.getuid?.() === 0;
     if (isRoot && statSync(source).uid !== owner.uid) {

@@ -45,7 +45,9 @@ export function addBackupCommand(program: Command, surroundings: Surroundings): 
 async function save(body: NonNullable<Response["body"]>, path: string): Promise<number> {
   const part = `${path}.part`;
   try {
-    const target = createWriteStream(part, { mode: 0o600, flush: true });
+    // An existing file would keep its mode.
+    await rm(part, { force: true });
+    const target = createWriteStream(part, { flags: "wx", mode: 0o600, flush: true });
     await pipeline(Readable.fromWeb(body as Parameters<typeof Readable.fromWeb>[0]), target);
     await rename(part, path);
     return target.bytesWritten;

@@ -121,7 +121,7 @@ function textOf(rows: readonly string[][]): string {
 function store(folder: string, text: string): string {
   const path = join(folder, createHash("sha256").update(text).digest("hex").slice(0, 32));
   if (existsSync(path)) return path;
-  mkdirSync(folder, { recursive: true, mode: 0o711 });
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
   const draft = `${path}.new`;
   writeFileSync(draft, text, { encoding: "latin1", flush: true });
   chmodSync(draft, 0o644);
