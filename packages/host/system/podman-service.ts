@@ -12,23 +12,33 @@ const TIMEOUT = { timeout: 30_000 };
 
 /**
  * A Podman service with its own storage, mounts and network, and the image `IMAGE`. `defaults` are
- * lines for the table `containers` of its settings.
+ * lines for the table `containers` of its settings. To reach a `registry` on loopback, it shares
+ * this process's network.
  */
-export async function startPodman(program: string, defaults = "") {
+export async function startPodman(program: string, defaults = "", registry?: string) {
   const folder = mkdtempSync(join(tmpdir(), "mesh-podman-"));
   const socketPath = join(folder, "socket");
   const [run, state] = [join(folder, "run"), join(folder, "state")];
   const env = {
     PATH: `${dirname(program)}:${process.env.PATH}:/usr/sbin`,
     CONTAINERS_CONF: join(folder, "containers.conf"),
+    HOME: folder,
   };
   writeFileSync(env.CONTAINERS_CONF, settingsOf(dirname(program), folder, defaults));
   const storage = ["--root", join(folder, "root"), "--runroot", run, "--tmpdir", state];
+  if (registry !== undefined) {
+    // The build of conda-forge ignores the option and the variable that name such a file.
+    const dropIns = join(folder, ".config/containers/registries.conf.d");
+    const settings = `[[registry]]\nlocation = "${registry}"\ninsecure = true\n`;
+    mkdirSync(dropIns, { recursive: true });
+    writeFileSync(join(dropIns, "test.conf"), settings);
+  }
   let pid = 0;
   const serve = async () => {
     const command = [program, ...storage, "system", "service", "-t0", `unix://${socketPath}`];
     // Its containers end with its PID namespace, as they do with a machine.
-    const own = ["--net", "--pid", "--mount-proc", "--kill-child", "--propagation", "private"];
+    const own = ["--pid", "--mount-proc", "--kill-child", "--propagation", "private"];
+    if (registry === undefined) own.push("--net");
     const child = spawn("setpriv", ["--pdeathsig", "KILL", "unshare", ...own, ...command], {
       env,
       stdio: "ignore",

@@ -11,7 +11,7 @@ import { defaultBound } from "../src/agent/config.ts";
 import { startHost } from "../src/agent/host.ts";
 import { ownAccount } from "../src/containers/accounts.ts";
 import { dockerEngine } from "../src/engine/docker/engine.ts";
-import type { RegistryCredentials } from "../src/engine/docker/image-pull.ts";
+import type { RegistryCredentials } from "../src/engine/docker/registries.ts";
 import { sqliteJournal } from "../src/journal/sqlite.ts";
 import { moduleFiles } from "../src/modules/files.ts";
 import { secretFile } from "../src/modules/step-secrets.ts";

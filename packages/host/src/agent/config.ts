@@ -6,8 +6,8 @@ import { engineZones } from "@mesh/cron";
 import type { HostBound } from "@mesh/declaration";
 import { isLabel } from "@mesh/input";
 import packageFile from "../../package.json" with { type: "json" };
-import type { RegistryCredentials } from "../engine/docker/image-pull.ts";
 import type { ImagesWithoutInit } from "../engine/docker/podman-init.ts";
+import { type RegistryCredentials, registryName } from "../engine/docker/registries.ts";
 import { type Clock, readBootId } from "../runtime/clock.ts";
 import type { HostSettings } from "../runtime/settings.ts";
 import { StartError } from "../runtime/start-error.ts";
@@ -115,6 +115,9 @@ export function settingsOf(config: AgentConfig): HostSettings {
   const host = createHash("sha256").update(`${node}\n${dataDir}`).digest("hex").slice(0, 16);
   const folders = { dataDir, secretsFolder: secretsFolder(config, host, dataDir) };
   const { roots = base.roots } = bound;
+  const registries = bound.registries && [
+    ...new Set(bound.registries.flatMap((one) => [one, registryName(one)])),
+  ];
   const socketPath = engine.kind === "raw-exec" ? undefined : engine.socketPath;
   return {
     node,
@@ -127,7 +130,7 @@ export function settingsOf(config: AgentConfig): HostSettings {
     },
     bound: {
       ...base,
-      ...present(bound),
+      ...present({ ...bound, registries }),
       maximum,
       rawExec: engine.kind === "raw-exec",
     },

@@ -23,7 +23,7 @@ import {
 } from "./create-options.ts";
 import { unenforcedLimitsIn } from "./detect.ts";
 import { withFreeHostname } from "./hostname.ts";
-import { createImagePuller, type RegistryCredentials } from "./image-pull.ts";
+import { createImagePuller } from "./image-pull.ts";
 import { dockerImageStore } from "./image-store.ts";
 import { wasInterruptedOnDocker, wasInterruptedOnPodman } from "./interruption.ts";
 import { followOutput } from "./output-source.ts";
@@ -38,9 +38,11 @@ import {
   withInit,
   withStartFailure,
 } from "./podman-init.ts";
+import type { RegistryCredentials } from "./registries.ts";
 import { rootlessMapper } from "./rootless.ts";
 import { failureCodeOf } from "./start-failure.ts";
 import { probeStart } from "./start-probe.ts";
+import { createVersionCheck } from "./version-check.ts";
 
 /** For `keep-id`, Podman may copy the whole image when it creates a container. */
 const IMAGE_COPY_MS = 900_000;
@@ -69,7 +71,8 @@ export function dockerEngine(options: {
   const { socketPath, clock, kind, host = "default", accountsFolder: folder } = options;
   const docker = negotiatingClient({ socketPath });
   const connection: Connection = { docker, socketPath, clock };
-  const images = createImagePuller(connection, options.credentials ?? {});
+  const versionCheck = kind === "podman" ? createVersionCheck(clock) : undefined;
+  const images = createImagePuller(connection, options.credentials ?? {}, versionCheck);
   const create = (spec: DockerSpec): Promise<string> =>
     createContainer(connection, { ...options, host }, spec);
   const createForUser =

@@ -1,14 +1,11 @@
 import type { Readable } from "node:stream";
-import { parseImageReference, safeParseImageReference } from "@mesh/declaration";
+import { safeParseImageReference } from "@mesh/declaration";
 import { backoffMs, pause } from "../../runtime/clock.ts";
 import type { PullOptions } from "../engine.ts";
 import { EngineError, isEngineError, messageOf } from "../errors.ts";
 import { type Connection, withTimeout } from "./connection.ts";
-
-/** By registry (`ghcr.io`, `127.0.0.1:5000`): what the host's own file holds. */
-export type RegistryCredentials = Readonly<
-  Record<string, { readonly username: string; readonly password: string }>
->;
+import { loginFor, type RegistryCredentials, registryName, registryOf } from "./registries.ts";
+import type { VersionCheck } from "./version-check.ts";
 
 /** A pull without progress for this long is abandoned. */
 const IDLE_MS = 300_000;
@@ -16,8 +13,12 @@ const IDLE_MS = 300_000;
 const REFRESH_IDLE_MS = 30_000;
 /** After so long without another failure, an image's backoff starts over. */
 const FAILURE_EXPIRY_MS = 600_000;
-/** Where an image without a registry comes from. */
-const DEFAULT_REGISTRY = "docker.io";
+/**
+ * Failures that no login can fix. Registries and engines word a refusal in too many ways to list
+ * those instead, and Docker Hub reports a private image as missing.
+ */
+const NOT_A_REFUSAL =
+  /no progress for|engine disconnected|dial tcp|i\/o timeout|handshake timeout|deadline exceeded|connection reset|x509:|no space left|no matching manifest|no image found in/i;
 
 export interface ImagePuller {
   has(image: string): Promise<boolean>;
@@ -28,17 +29,18 @@ export interface ImagePuller {
 export function createImagePuller(
   connection: Connection,
   credentials: RegistryCredentials,
+  versionCheck?: VersionCheck,
 ): ImagePuller {
-  const pulls = createPulls(connection, credentials);
-  const has = async (image: string): Promise<boolean> => {
-    try {
-      await withTimeout(connection, connection.docker.getImage(image).inspect());
-      return true;
-    } catch (error) {
-      if ((error as { statusCode?: number }).statusCode === 404) return false;
-      throw pullError(image, error);
-    }
+  const isCurrent = async (image: string): Promise<boolean> => {
+    if (versionCheck === undefined) return false;
+    const digests = (await localDigests(connection, image)) ?? [];
+    return versionCheck(image, digests, loginFor(credentials, image));
   };
+  const pulls = createPulls(connection, async (image, idleMs) => {
+    if (!(await isCurrent(image))) await pull(connection, image, credentials, idleMs);
+  });
+  const has = async (image: string): Promise<boolean> =>
+    (await localDigests(connection, image)) !== undefined;
   const ensure = async (image: string, options: PullOptions = {}): Promise<void> => {
     const { policy, onFallback, beforePull, signal = new AbortController().signal } = options;
     if (policy !== "Always" && (await has(image))) {
@@ -61,6 +63,20 @@ export function createImagePuller(
   return { has, ensure };
 }
 
+/** The `RepoDigests` of the engine's copy; `undefined` if it has no copy. */
+async function localDigests(
+  connection: Connection,
+  image: string,
+): Promise<readonly string[] | undefined> {
+  try {
+    const found = await withTimeout(connection, connection.docker.getImage(image).inspect());
+    return found.RepoDigests ?? [];
+  } catch (error) {
+    if ((error as { statusCode?: number }).statusCode === 404) return undefined;
+    throw pullError(image, error);
+  }
+}
+
 interface Pulls {
   /** Pulls the image, or joins the pull of it that is in progress. */
   run(image: string, idleMs: number): Promise<void>;
@@ -68,13 +84,12 @@ interface Pulls {
   backoff(image: string): { readonly reason: string; readonly remainingMs: number } | undefined;
 }
 
-function createPulls(connection: Connection, credentials: RegistryCredentials): Pulls {
-  const { clock } = connection;
+function createPulls({ clock }: Connection, update: Pulls["run"]): Pulls {
   const inProgress = new Map<string, Promise<void>>();
   const failures = new Map<string, { count: number; retryAt: number; reason: string }>();
   const attempt = async (image: string, idleMs: number): Promise<void> => {
     try {
-      await pull(connection, image, credentials, idleMs);
+      await update(image, idleMs);
       failures.delete(image);
     } catch (error) {
       const now = clock.elapsed();
@@ -117,13 +132,18 @@ async function pull(
   idleMs: number,
 ): Promise<void> {
   const registry = registryOf(image);
-  const login = Object.hasOwn(credentials, registry) ? credentials[registry] : undefined;
+  const login = loginFor(credentials, image);
   const authconfig = login === undefined ? undefined : { ...login, serveraddress: registry };
   try {
     const call = connection.docker.createImage(authconfig, { fromImage: image });
     await follow(connection, await withTimeout(connection, call, idleMs), idleMs);
   } catch (error) {
-    throw pullError(image, error, login === undefined ? registry : undefined);
+    const setting = `registryCredentials for ${registryName(registry)}`;
+    const help =
+      login === undefined
+        ? `if it needs a login, add ${setting} to the agent's file`
+        : `the agent used the ${setting} in its file`;
+    throw pullError(image, error, help);
   }
 }
 
@@ -162,27 +182,17 @@ function refusalOf(entry: unknown): string | undefined {
   return errorDetail?.message || error || (errorDetail ? JSON.stringify(errorDetail) : undefined);
 }
 
-function pullError(image: string, error: unknown, withoutLogin?: string): EngineError {
+/** `loginHelp` is added if the registry may have refused the pull. */
+function pullError(image: string, error: unknown, loginHelp?: string): EngineError {
   if (isEngineError(error)) return error;
   const status = (error as { statusCode?: number }).statusCode;
   const text = messageOf(error);
-  const asksForLogin = /unauthorized|authentication required|no basic auth/i.test(text);
-  const hint =
-    asksForLogin && withoutLogin !== undefined
-      ? `; the host file has no credentials for ${withoutLogin}`
-      : "";
   const unreachable = status === undefined && /ECONNREFUSED|ENOENT|ECONNRESET/.test(text);
+  const mayBeRefusal = loginHelp !== undefined && !unreachable && !NOT_A_REFUSAL.test(text);
+  const hint = mayBeRefusal ? `; ${loginHelp}` : "";
   return new EngineError(
     unreachable ? "unavailable" : "neverStarted",
     `image ${image} cannot be pulled: ${text}${hint}`,
     { cause: error },
   );
-}
-
-function registryOf(image: string): string {
-  try {
-    return parseImageReference(image).registry ?? DEFAULT_REGISTRY;
-  } catch {
-    return DEFAULT_REGISTRY;
-  }
 }

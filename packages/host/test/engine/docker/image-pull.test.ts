@@ -5,6 +5,7 @@ import { join } from "node:path";
 import Dockerode from "dockerode";
 import { afterEach, expect, it } from "vitest";
 import { createImagePuller } from "../../../src/engine/docker/image-pull.ts";
+import type { RegistryCredentials } from "../../../src/engine/docker/registries.ts";
 import { virtualClock } from "../../support/virtual-clock.ts";
 
 const IMAGE = `ghcr.io/acme/kometa@sha256:${"0".repeat(64)}`;
@@ -18,7 +19,11 @@ afterEach(() => {
 });
 
 /** An engine without images, whose response to a pull the test supplies. */
-async function engine(pull: RequestListener, has: RequestListener = absent) {
+async function engine(
+  pull: RequestListener,
+  has: RequestListener = absent,
+  credentials: RegistryCredentials = {},
+) {
   folder = mkdtempSync(join(tmpdir(), "mesh-pull-"));
   const socketPath = join(folder, "socket");
   const asked: string[] = [];
@@ -31,7 +36,7 @@ async function engine(pull: RequestListener, has: RequestListener = absent) {
   const clock = virtualClock(0);
   const puller = createImagePuller(
     { docker: new Dockerode({ socketPath }), socketPath, clock },
-    {},
+    credentials,
   );
   const arrived = async (count: number): Promise<void> => {
     while (asked.length < count) await new Promise((resolve) => setImmediate(resolve));
@@ -80,4 +85,89 @@ it("an engine that does not say whether it has the image is not waited for witho
   await arrived(1);
   await clock.advance(600_000);
   expect(await asked).toMatchObject({ code: "unavailable" });
+});
+
+/** The `x-registry-auth` of a pull, where each key has itself as the user's name. */
+async function loginSent(image: string, keys: readonly string[]): Promise<Record<string, string>> {
+  let header = "";
+  const credentials = Object.fromEntries(
+    keys.map((key) => [key, { username: key, password: "p" }]),
+  );
+  const pull: RequestListener = ({ headers }, response) => {
+    header = String(headers["x-registry-auth"] ?? "");
+    response.end('{"status":"done"}\n');
+  };
+  await (await engine(pull, absent, credentials)).puller.ensure(image);
+  return JSON.parse(Buffer.from(header, "base64").toString() || "{}");
+}
+
+it.each([
+  "docker.io",
+  "Docker.IO",
+  "docker.io/",
+  "docker.io:443",
+  "https://docker.io",
+  "index.docker.io",
+  "index.docker.io/v1",
+  "https://index.docker.io/v1/",
+  "https://index.docker.io/v2/",
+  "registry-1.docker.io",
+  "https://registry-1.docker.io/v2/",
+  "registry.hub.docker.com",
+  "https://hub.docker.com/",
+])("the credentials for %s are those of Docker Hub", async (key) => {
+  const expected = { username: key, password: "p", serveraddress: "docker.io" };
+  expect(await loginSent("acme/billing:1", ["ghcr.io", key])).toEqual(expected);
+});
+
+it.each([
+  ["index.docker.io/acme/a", ["docker.io"], "docker.io"],
+  ["registry-1.docker.io/acme/a", ["docker.io"], "docker.io"],
+  ["index.docker.io/acme/a", ["docker.io", "index.docker.io"], "index.docker.io"],
+  ["ghcr.io/acme/a", ["https://ghcr.io/v2/"], "https://ghcr.io/v2/"],
+  ["ghcr.io/acme/a", ["ghcr.io", "ghcr.io/acme", "ghcr.io/other"], "ghcr.io/acme"],
+  ["ghcr.io/acme2/a", ["ghcr.io/acme"], undefined],
+  ["ghcr.io/acme/a", ["docker.io"], undefined],
+  ["docker.io.example.org/a", ["docker.io"], undefined],
+  ["index.docker.io.example.org/a", ["docker.io"], undefined],
+  ["example.org:5000/a", ["example.org"], undefined],
+])("%s, with credentials for %j, uses those for %s", async (image, keys, expected) => {
+  expect((await loginSent(image, keys)).username).toBe(expected);
+});
+
+const refusing =
+  (status: number, message: string): RequestListener =>
+  (_, response) => {
+    const body = status === 200 ? { errorDetail: { message } } : { message };
+    response.writeHead(status, { "content-type": "application/json" });
+    response.end(`${JSON.stringify(body)}\n`);
+  };
+
+it.each([
+  [404, "pull access denied for acme/billing, it may require 'docker login'"],
+  [403, "denied: requested access to the resource is denied"],
+  [500, "unauthorized: authentication required"],
+  [500, "toomanyrequests: You have reached your pull rate limit"],
+  [200, "reading manifest 1 in docker.io/acme/billing: access is not permitted"],
+])("a pull that is refused with %i %j points to the agent's setting", async (status, message) => {
+  const { puller } = await engine(refusing(status, message));
+  await expect(puller.ensure("acme/billing:1")).rejects.toThrow(
+    "; if it needs a login, add registryCredentials for docker.io to the agent's file",
+  );
+});
+
+it("a refused login points to the agent's setting, without its password", async () => {
+  const credentials = { "index.docker.io": { username: "atlas", password: "s3cret" } };
+  const { puller } = await engine(refusing(500, "incorrect username"), absent, credentials);
+  const text = await puller.ensure("acme/billing:1").catch(String);
+  expect(text).toContain("the agent used the registryCredentials for docker.io in its file");
+  expect(text).not.toContain("s3cret");
+});
+
+it.each([
+  "dial tcp: lookup ghcr.io: no such host",
+  "write /var/lib/docker: no space left on device",
+])("a pull that fails with %j does not blame the credentials", async (message) => {
+  const { puller } = await engine(refusing(500, message));
+  expect(await puller.ensure(IMAGE).catch(String)).not.toContain("registryCredentials");
 });
