@@ -35,6 +35,14 @@ describe("the settings of a host", () => {
     expect(settingsOf(config).defaults.pids).toBe(expected);
   });
 
+  it.each([
+    ["https://index.docker.io/v1/", "docker.io", true],
+    ["ghcr.io/acme", "ghcr.io", false],
+  ])("with the registry %s allow all of %s: %s", (written, registry, isAllowed) => {
+    const config = { ...LEAST, engine: RAW, dataDir: folder, bound: { registries: [written] } };
+    expect(settingsOf(config).bound.registries?.includes(registry)).toBe(isAllowed);
+  });
+
   it("refuse a name that no node can have, and a data folder that cannot be made", () => {
     const config = { ...LEAST, engine: RAW, dataDir: folder };
     expect(() => settingsOf({ ...config, node: "No Node" })).toThrow(/is not a valid node name/);

@@ -17,8 +17,11 @@ const FAILURE_EXPIRY_MS = 600_000;
  * Failures that no login can fix. Registries and engines word a refusal in too many ways to list
  * those instead, and Docker Hub reports a private image as missing.
  */
-const NOT_A_REFUSAL =
-  /no progress for|engine disconnected|dial tcp|i\/o timeout|handshake timeout|deadline exceeded|connection reset|x509:|no space left|no matching manifest|no image found in/i;
+const NOT_REFUSALS = [
+  /no progress for|engine disconnected|no space left/,
+  /dial tcp|i\/o timeout|handshake timeout|deadline exceeded|connection reset|x509:/,
+  /no matching manifest|no image found in/,
+];
 
 export interface ImagePuller {
   has(image: string): Promise<boolean>;
@@ -138,11 +141,11 @@ async function pull(
     const call = connection.docker.createImage(authconfig, { fromImage: image });
     await follow(connection, await withTimeout(connection, call, idleMs), idleMs);
   } catch (error) {
-    const setting = `registryCredentials for ${registryName(registry)}`;
+    const entry = `credentials for ${registryName(registry)}`;
     const help =
       login === undefined
-        ? `if it needs a login, add ${setting} to the agent's file`
-        : `the agent used the ${setting} in its file`;
+        ? `the agent has no ${entry}, so set registryCredentials in its file if a login is needed`
+        : `the agent used the ${entry} from registryCredentials in its file`;
     throw pullError(image, error, help);
   }
 }
@@ -186,9 +189,10 @@ function refusalOf(entry: unknown): string | undefined {
 function pullError(image: string, error: unknown, loginHelp?: string): EngineError {
   if (isEngineError(error)) return error;
   const status = (error as { statusCode?: number }).statusCode;
-  const text = messageOf(error);
+  const text = messageOf(error).trimEnd();
   const unreachable = status === undefined && /ECONNREFUSED|ENOENT|ECONNRESET/.test(text);
-  const mayBeRefusal = loginHelp !== undefined && !unreachable && !NOT_A_REFUSAL.test(text);
+  const mayBeRefusal =
+    loginHelp !== undefined && !unreachable && !NOT_REFUSALS.some((one) => one.test(text));
   const hint = mayBeRefusal ? `; ${loginHelp}` : "";
   return new EngineError(
     unreachable ? "unavailable" : "neverStarted",

@@ -152,7 +152,7 @@ it.each([
 ])("a pull that is refused with %i %j points to the agent's setting", async (status, message) => {
   const { puller } = await engine(refusing(status, message));
   await expect(puller.ensure("acme/billing:1")).rejects.toThrow(
-    "; if it needs a login, add registryCredentials for docker.io to the agent's file",
+    "; the agent has no credentials for docker.io, so set registryCredentials in its file",
   );
 });
 
@@ -160,7 +160,7 @@ it("a refused login points to the agent's setting, without its password", async 
   const credentials = { "index.docker.io": { username: "atlas", password: "s3cret" } };
   const { puller } = await engine(refusing(500, "incorrect username"), absent, credentials);
   const text = await puller.ensure("acme/billing:1").catch(String);
-  expect(text).toContain("the agent used the registryCredentials for docker.io in its file");
+  expect(text).toContain("the agent used the credentials for docker.io from registryCredentials");
   expect(text).not.toContain("s3cret");
 });
 
