@@ -40,7 +40,10 @@ export async function runInProcess(
   let hasWriteFailed = false;
   process.stdout.on("error", (error: { code?: string }) => {
     // A reader that has gone (`mesh get jobs | head -1`) is no failure, but a full disk is.
-    hasWriteFailed ||= error.code !== "EPIPE" && error.code !== "ECONNRESET";
+    if (!hasWriteFailed && error.code !== "EPIPE" && error.code !== "ECONNRESET") {
+      hasWriteFailed = true;
+      process.stderr.write(`error: cannot write to standard output (${error.code})\n`);
+    }
     if (!stopsWithReader) return;
     if (hasWriteFailed) process.exit(1);
     readerGone();

@@ -8,10 +8,10 @@ const SOURCE = new URL("../../src/runtime/process.ts", import.meta.url).href;
 const LENGTH = 2_000_000;
 
 /**
- * Starts a command that handles signals, prints more than a pipe holds, and returns 3. Resolves when
- * the process has ended, or has outlived the timer that abandons its pending requests.
+ * Starts a command that handles signals, prints more than a pipe holds, and returns `code`. Resolves
+ * when the process has ended, or has outlived the timer that abandons its pending requests.
  */
-async function startUnread(stream: "out" | "err", { awaitsSignal = false } = {}) {
+async function startUnread(stream: "out" | "err", { awaitsSignal = false, code = 3 } = {}) {
   const program = `
     import { runInProcess } from ${JSON.stringify(SOURCE)};
     setInterval(() => process.send("alive"), 1000);
@@ -19,7 +19,7 @@ async function startUnread(stream: "out" | "err", { awaitsSignal = false } = {})
       const signal = s.stopAsked();
       s.terminal.${stream}("x".repeat(${LENGTH - 1}));
       if (${awaitsSignal}) await signal;
-      return 3;
+      return ${code};
     });`;
   const child = spawn(process.execPath, ["--import=tsx", "--input-type=module", "-e", program], {
     stdio: ["ignore", "pipe", "pipe", "ipc"],
@@ -50,10 +50,10 @@ describe("a command whose reader is slow", { timeout: 60_000 }, () => {
     expect(await exitCode).toBe(1);
   });
 
-  it("does not begin to wait after SIGTERM", async () => {
-    const { child, exitCode } = await startUnread("out", { awaitsSignal: true });
+  it.each([3, 0])("does not begin to wait after SIGTERM, and fails (code %i)", async (code) => {
+    const { child, exitCode } = await startUnread("out", { awaitsSignal: true, code });
     child.kill("SIGTERM");
-    expect(await exitCode).toBe(3);
+    expect(await exitCode).toBe(code || 1);
   });
 });
 
