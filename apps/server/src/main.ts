@@ -6,8 +6,9 @@ const USAGE = `usage: mesh-server [--config FILE]
        mesh-server [--config FILE] restore [--catch-up] [BACKUP]
 
 Without a command, starts the server. Settings: docs/reference/configuration.md.
-restore replaces a stopped server's state with BACKUP and skips the occurrences
-since then; --catch-up runs them. After restoring PostgreSQL, omit BACKUP.`;
+restore replaces a stopped server's state with BACKUP. It starts neither the Jobs
+that were active in it nor the occurrences since; --catch-up runs both.
+After restoring PostgreSQL, omit BACKUP.`;
 
 async function main(): Promise<void> {
   const { values, positionals } = parseArgs({
@@ -28,6 +29,7 @@ async function main(): Promise<void> {
   const { before } = await restoreState(settings, { backup, catchUp });
   const due = catchUp ? "will run" : "are skipped";
   console.log(`The state is restored; occurrences since the backup ${due}.`);
+  if (!catchUp) console.log("Its active Jobs are not started again: see mesh status.");
   if (before !== undefined) console.log(`The previous state is in ${before}.`);
 }
 

@@ -31,7 +31,7 @@ export async function findRecoveries(fleet: Fleet, keys: Keys): Promise<readonly
   return recoveries;
 }
 
-/** The kinds of failure that a recovery can end. `key` is that of its problem, or a schedule's uid. */
+/** The kinds of failure that a recovery can end. `key` is its problem's, or a schedule's uid. */
 export function kindsEndedBy(
   { type, container }: Alert,
   key: string,
@@ -56,8 +56,9 @@ const NODE_PROBLEM_KEY = /^(duplicated|ahead|module):([^/]+)(?:\/(.+))?$/;
 async function endedNodeProblem(fleet: Fleet, key: string): Promise<Alert | undefined> {
   const [, kind, node, module] = NODE_PROBLEM_KEY.exec(key) ?? [];
   if (node === undefined || (await findNode(fleet, node)) === undefined) return undefined;
-  const problem = kind === "duplicated" ? "two agents" : "newer modules than the server";
-  const message = `Node ${node} no longer has ${module ? `a problem with module ${module}` : problem}`;
+  const ofNode = kind === "duplicated" ? "two agents" : "newer modules than the server";
+  const problem = module === undefined ? ofNode : `a problem with module ${module}`;
+  const message = `Node ${node} no longer has ${problem}`;
   return { type: "recovered", message, namespace: "", schedule: "", node, module };
 }
 

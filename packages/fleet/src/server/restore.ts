@@ -31,7 +31,7 @@ export interface Restored {
 }
 
 /**
- * Replaces a stopped server's database with a backup. Occurrences since the backup are skipped
+ * Replaces a stopped server's database with a backup. Work that may have run since is not started
  * unless `catchUp` is set. After `pg_restore`, call it without `backup` for that last step.
  */
 export async function restoreState(
@@ -151,8 +151,8 @@ async function check(copy: string, backup: string): Promise<void> {
 }
 
 /**
- * Holds the nodes' modules and the active Jobs, and skips every occurrence up to now unless
- * `catchUp` is set. Returns the number of schedules.
+ * Holds the nodes' modules. Unless `catchUp` is set, it also holds the active Jobs and skips every
+ * occurrence up to now. Returns the number of schedules.
  */
 async function settle(
   store: Store,
@@ -166,8 +166,9 @@ async function settle(
   });
   try {
     await holdRestoredNodes(fleet);
+    if (catchUp) return 0;
     await holdRestoredJobs(fleet);
-    return catchUp ? 0 : await fleet.scheduler.schedules.skipToNow();
+    return await fleet.scheduler.schedules.skipToNow();
   } finally {
     await fleet.stop();
   }

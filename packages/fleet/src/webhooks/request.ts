@@ -78,8 +78,8 @@ const DISCORD_HOST = /(^|\.)discord(app)?\.com$/;
 const BEFORE_DISCORD_V8 = /^\/api\/(v[67]\/)?webhooks\//;
 
 /**
- * Before version 8, Discord's API sends `Retry-After` in milliseconds. Its `X-RateLimit-Reset-After`
- * is in seconds in every version, and so is the `Retry-After` of a proxy in front of it.
+ * Before version 8, Discord's API sends `Retry-After` in milliseconds. Its other header is in
+ * seconds in every version, and so is the `Retry-After` of a proxy in front of it.
  */
 function requestedPauseMs(
   { url, format }: Receiver,
