@@ -45,7 +45,7 @@ it("a restart that a failed step has delayed is not forgotten", async () => {
   const { world, starts } = await start(({ spec }) =>
     spec.environment.MESH_NAME === "check" ? fails : {},
   );
-  await world.declare(version("2", { ...runOnce(), name: "check" }));
+  await world.declare(version("2", runOnce("check")));
   await world.until("12:01:00");
   expect(starts()).toEqual([1, 1, 1]);
   await world.declare(version("2"));
