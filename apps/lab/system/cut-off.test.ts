@@ -80,12 +80,13 @@ onEngine("a node is cut off from its server", () => {
   });
 
   it("tasks end before the lease does, are lost and retried; late reports are ignored (S4)", async () => {
+    // The task is stopped only if another node could take it, which a cordoned one can later.
+    await world.addNode("ber", { stopGraceSeconds });
+    await world.client.cordonNode("ber", true);
     await world.apply(`{ name: long, image: "${world.image}", backoffLimit: 1,
       command: ${shell('[ "$MESH_ATTEMPT" = 2 ] || { trap "exit 9" TERM; sleep 120 & wait; }')} }`);
     const { tasks } = await running("long");
     const taskId = tasks[0]?.id ?? "";
-    // The task can move only once its agent knows of another node.
-    await world.addNode("rtm", { stopGraceSeconds });
     await node.link.cut();
     const lost = await eventually("the loss of the node", async () => {
       const found = (await jobOf("long")).tasks.find(({ id }) => id === taskId);
