@@ -138,7 +138,7 @@ inChromium("what can be done from the dashboard", () => {
     }
     expect(await service.scheduler.schedules()).toHaveLength(6);
     const { will, did } = await doAction(page, "Delete");
-    expect(will).toMatch(/^No more runs are scheduled\./);
+    expect(will).toMatch(/^Waiting runs are cancelled\./);
     expect(did).toBe("digest is deleted.");
     await waitForText(page, "There is no schedule digest.");
     const left = await service.scheduler.schedules();

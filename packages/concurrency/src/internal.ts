@@ -5,7 +5,7 @@ export { type BackfillPlan, planBackfill } from "./decide/backfill.ts";
 export { overrunAt } from "./decide/overrun.ts";
 export { policyBesideRequestedRun } from "./decide/policy.ts";
 export { continuesBacklog } from "./decide/turns.ts";
-export { skipAbsence } from "./edit/backlog.ts";
+export { DEPLOY_MS, skipAbsence } from "./edit/backlog.ts";
 export { ineffectiveSettings } from "./edit/ineffective-settings.ts";
 export { resolveOccurrence } from "./explain/decision.ts";
 export { explainWait, type RunTimes } from "./explain/wait.ts";

@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import { resetCheckpoint } from "../src/edit/schedule.ts";
 import {
   decideSchedule,
+  parseScheduleState,
   restoreSchedule,
   resumeSchedule,
   suspendSchedule,
@@ -41,6 +42,31 @@ describe("edits are not retroactive (D2a)", () => {
     const spec = { name: "report", schedule: "* * * * *" };
     expect(updateSchedule(state, spec, { now }).schedule).toBe(state);
     expect(updateSchedule(state, { ...spec, timezone: "UTC" }, { now }).schedule).toBe(state);
+  });
+
+  it.each([
+    ["true omit", false],
+    ["true true omit", false],
+    ["suspend true omit", true],
+    ["true suspend omit", true],
+    ["true suspend resume true omit", false],
+    ["true suspend false", false],
+    ["true forget true omit", true],
+  ])("after %s, suspended is %s", (steps, isSuspended) => {
+    const spec = { name: "report", schedule: "* * * * *" };
+    let current = state;
+    for (const step of steps.split(" ")) {
+      const { suspendedBy: _, ...ofEarlierRelease } = current;
+      if (step === "forget") current = ofEarlierRelease;
+      else if (step === "suspend") current = suspendSchedule(current, { now }).schedule;
+      else if (step === "resume") current = resumeSchedule(current, { now }).schedule;
+      else {
+        const suspended = step === "omit" ? undefined : step === "true";
+        current = updateSchedule(current, { ...spec, suspended }, { now }).schedule;
+      }
+      current = parseScheduleState(JSON.parse(JSON.stringify(current)));
+    }
+    expect(current.spec.suspended).toBe(isSuspended);
   });
 
   it("a spec that does not say `suspended` leaves a pause alone; `false` ends it", () => {
@@ -129,7 +155,9 @@ describe("suspend and resume (D2, D2a)", () => {
     const now = at("12:05");
     const { spec } = state;
     const suspended = updateSchedule(state, { ...spec, suspended: true }, { now });
-    expect(suspended).toEqual(suspendSchedule(state, { now }));
+    expect(suspended).toEqual({
+      schedule: { ...suspendSchedule(state, { now }).schedule, suspendedBy: "spec" },
+    });
     const resumed = updateSchedule(suspended.schedule, spec, { now: at("12:10:30") });
     expect(resumed).toEqual(resumeSchedule(suspended.schedule, { now: at("12:10:30") }));
     expect(resumed).toMatchObject({ passedOver: { count: 5 }, reason: "suspended" });

@@ -150,7 +150,10 @@ describe("recorded evidence", () => {
         readFileSync(new URL(`${name}.json`, folder), "utf8"),
       ) as Decision;
       const { rules } = recorded.evidence;
-      expect(replayDecision({ ...decide().evidence, rules })).toStrictEqual(recorded);
+      const { evidence } = decide();
+      // The recordings are older than this field, which no decision reads.
+      const { suspendedBy: _, ...schedule } = evidence.schedule;
+      expect(replayDecision({ ...evidence, schedule, rules })).toStrictEqual(recorded);
     }
   });
 

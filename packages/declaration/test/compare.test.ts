@@ -37,7 +37,7 @@ describe("compareManifests: what means the same is no change", () => {
     ["the name of an image", job({}), job({ image: "docker.io/library/busybox:1.36" })],
     ["an empty list or map", job({ secrets: [], environment: {} }), job({})],
     ["the key of a secret", job({ secrets: [{ name: "a" }] }), job({ secrets: [secret] })],
-    ["an absent suspended", cronJob({ suspended: true }), cronJob({})],
+    ["an absent suspended", cronJob({ suspended: false }), cronJob({})],
     ["a module's account", parsedModule(DIRECTORY), parsedModule({ ...DIRECTORY, mode: "0750" })],
   ])("%s", (_, before, after) => {
     expect(changesOf(before, after)).toEqual([]);
@@ -122,15 +122,13 @@ describe("compareManifests: each change with its place, old and new", () => {
         fc.pre(same(before, other));
         const after = { ...other, ...nameOf(before) } as Manifest;
         const written = compareManifests(before, after).before;
-        expect(changesOf({ ...before, ...unsaid(after) } as Manifest, written)).toEqual([]);
+        expect(changesOf(before, written)).toEqual([]);
       }),
     );
   });
 });
 
 const nameOf = (one: Manifest) => (one.kind === "Module" ? { module: one.module } : {});
-/** What a manifest does not say of `suspended` is not compared. */
-const unsaid = (one: Manifest) => ("suspended" in one ? {} : { suspended: undefined });
 
 it.each([
   [10, 0],

@@ -13,7 +13,7 @@ import {
 import {
   applyCronJobQuery,
   applyJobQuery,
-  applyQuery,
+  applyModuleQuery,
   cancelRunBody,
   decisionsQuery,
   eventsQuery,
@@ -24,6 +24,7 @@ import {
   nodeBody,
   outputQuery,
   pruneBody,
+  pruneQuery,
   resumeBody,
   runsQuery,
   secretBody,
@@ -143,11 +144,15 @@ const CRONJOBS: Operations = {
     response: ref("OwnersView"),
   },
   "POST /v1/namespaces/{ns}/prune": {
-    does: "Deletes the CronJobs of `owner` whose names `keep` lacks",
+    does: "Deletes the CronJobs, waiting Jobs and modules of `owner` that the lists lack",
+    query: limited(pruneQuery),
     body: requestSchema(pruneBody),
     response: ref("PruneAnswer"),
   },
-  [`DELETE ${crons}/{name}`]: { does: "Deletes a CronJob and keeps its run history" },
+  [`DELETE ${crons}/{name}`]: {
+    does: "Deletes a CronJob, cancels its waiting runs and keeps its run history",
+    response: ref("Deletion"),
+  },
   [`POST ${crons}/{name}/suspend`]: {
     does: "Suspends a CronJob",
     response: ref("CronJobView"),
@@ -193,7 +198,7 @@ const MODULES: Operations = {
   },
   "PUT /v1/modules/{name}": {
     does: "Applies a module: creates or updates it",
-    query: limited(applyQuery),
+    query: limited(applyModuleQuery),
     body: ref("ModuleRequest"),
     response: ref("ApplyAnswer"),
   },

@@ -6,6 +6,7 @@ import type {
   ContainerRunView,
   CronJobView,
   DecisionView,
+  Deletion,
   ErrorAnswer,
   EventView,
   HealthView,
@@ -41,6 +42,7 @@ import type {
 export interface Responses {
   readonly ApplyAnswer: ApplyAnswer;
   readonly OwnersView: OwnersView;
+  readonly Deletion: Deletion;
   readonly PruneAnswer: PruneAnswer;
   readonly AttentionItem: AttentionItem;
   readonly ClaimView: ClaimView;

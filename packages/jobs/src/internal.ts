@@ -28,6 +28,7 @@ export {
 export { mergeDefaults } from "./policy/defaults.ts";
 export { addRefusal, extraDelayMs, isPersistent, type Refusals } from "./policy/refusals.ts";
 export { retryDelaySeconds, ruleFor } from "./policy/retry.ts";
+export { awaitsAttempt } from "./queries/active-run.ts";
 export { decideApplication } from "./queries/apply.ts";
 export { type ChildrenFacts, decideChildren } from "./queries/children.ts";
 export {

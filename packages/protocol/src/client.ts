@@ -26,10 +26,12 @@ import type {
   ApplyAnswer,
   ApplyCronJobOptions,
   ApplyJobOptions,
+  ApplyModuleOptions,
   ClaimView,
   ContainerRunView,
   CronJobView,
   DecisionView,
+  Deletion,
   EventView,
   HealthView,
   JobView,
@@ -38,7 +40,6 @@ import type {
   NodeView,
   OutputPiece,
   OwnersView,
-  Preview,
   PruneAnswer,
   PruneOptions,
   ReceiverResult,
@@ -112,11 +113,13 @@ export interface MeshClient extends DashboardCalls {
     options?: ApplyCronJobOptions,
   ): Promise<ApplyAnswer>;
   owners(): Promise<OwnersView>;
-  pruneCronJobs(namespace: string, options: PruneOptions): Promise<PruneAnswer>;
+  /** With `preview` it changes nothing, and a read-only token may call it. */
+  prune(namespace: string, options: PruneOptions & { preview?: boolean }): Promise<PruneAnswer>;
   cronJobs(namespace: string): Promise<readonly CronJobView[]>;
   cronJob(namespace: string, name: string): Promise<CronJobView>;
   activeRuns(namespace: string, name: string): Promise<ActiveRunsView>;
-  deleteCronJob(namespace: string, name: string): Promise<void>;
+  /** An older server returns nothing. */
+  deleteCronJob(namespace: string, name: string): Promise<Deletion | undefined>;
   suspendCronJob(namespace: string, name: string): Promise<CronJobView>;
   resumeCronJob(
     namespace: string,
@@ -170,7 +173,7 @@ export interface MeshClient extends DashboardCalls {
     since?: number | undefined;
     limit?: number | undefined;
   }): Promise<readonly RunView[]>;
-  applyModule(manifest: ModuleManifest, options?: Preview): Promise<ApplyAnswer>;
+  applyModule(manifest: ModuleManifest, options?: ApplyModuleOptions): Promise<ApplyAnswer>;
   modules(): Promise<readonly ModuleView[]>;
   module(name: string): Promise<ModuleView>;
   /** The run-once steps that have ended or printed, also those of a deleted module. */
@@ -253,7 +256,8 @@ export function createClient(options: {
     applyCronJob: (ns, manifest, o) =>
       call("PUT", withQuery(cron(ns, manifest.name), { ...o }), manifest),
     owners: () => call("GET", at("owners")),
-    pruneCronJobs: (ns, o) => call("POST", at("namespaces", ns, "prune"), o),
+    prune: (ns, { preview, ...o }) =>
+      call("POST", withQuery(at("namespaces", ns, "prune"), { preview }), o),
     cronJobs: (ns) => list(cron(ns), ALL),
     cronJob: (ns, name) => call("GET", cron(ns, name)),
     activeRuns: (ns, name) => call("GET", cron(ns, name, "active-runs")),

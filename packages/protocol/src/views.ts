@@ -240,9 +240,17 @@ export interface DryRun {
   readonly dryRun?: boolean | undefined;
 }
 
+/** With `owner`, a prune for that owner in `namespace` may delete the module. */
+export interface ApplyModuleOptions extends Preview {
+  readonly owner?: string | undefined;
+  readonly namespace?: string | undefined;
+}
+
 /** With `replace`, a Job takes the place of one that has ended with other content. */
 export interface ApplyJobOptions extends DryRun {
   readonly replace?: boolean | undefined;
+  /** It replaces a Job that waits for an attempt, and a prune for this owner may delete it. */
+  readonly owner?: string | undefined;
 }
 
 export interface Preview extends DryRun {
@@ -255,16 +263,33 @@ export interface ApplyCronJobOptions extends Preview {
   readonly owner?: string | undefined;
 }
 
-/** Selects the CronJobs of `owner` whose names `keep` lacks. */
+/** The names in the files of `owner`. A kind without a list is not pruned. */
 export interface PruneOptions {
   readonly owner: string;
+  /** The CronJobs. */
   readonly keep: readonly string[];
+  readonly keepJobs?: readonly string[] | undefined;
+  readonly keepModules?: readonly string[] | undefined;
 }
 
-/** What a prune has deleted. */
+/** What a prune has deleted, or with `preview` would delete. */
 export interface PruneAnswer {
   /** The names of the CronJobs, sorted. */
   readonly pruned: readonly string[];
+  /** The CronJobs, Jobs and modules. */
+  readonly deletions: readonly Deletion[];
+}
+
+/** A deleted CronJob, Job or module, and what follows from that. */
+export interface Deletion {
+  readonly kind: "CronJob" | "Job" | "Module";
+  readonly name: string;
+  /** How many of a CronJob's runs are cancelled, because they wait for an attempt. */
+  readonly cancelledRuns?: number;
+  /** A CronJob's runs that have started, and continue. */
+  readonly activeRuns?: readonly ActiveRun[];
+  /** The nodes on which a module's containers stop. */
+  readonly nodes?: readonly string[];
 }
 
 /** The CronJobs that have an owner, by namespace and name. */
@@ -293,7 +318,7 @@ export interface ApplyAnswer {
 
 /** What an apply of a CronJob does beyond changing its fields. */
 export interface ApplyEffects {
-  /** It is suspended, and the manifest does not say `suspended`. */
+  /** A person may have suspended it, and the manifest does not say `suspended`. */
   readonly staysSuspended?: true;
   /** All schedules are paused. */
   readonly isPaused?: true;

@@ -3,7 +3,7 @@
 import type { ActiveRun, Interval } from "@mesh/concurrency";
 import type { Manifest, ModuleManifest } from "@mesh/declaration";
 import { quote } from "@mesh/input";
-import type { ApplyAnswer } from "@mesh/protocol";
+import type { ApplyAnswer, Deletion } from "@mesh/protocol";
 import { printable } from "../output/paint.ts";
 import { utcText } from "../output/times.ts";
 import type { Context } from "../runtime/command-context.ts";
@@ -46,14 +46,28 @@ export function effectLines(
   return lines.filter((line) => typeof line === "string");
 }
 
-/** The manifest as the server applies it, which keeps a `startAt` that moves with the clock. */
-export function asApplied(manifest: Manifest, { effects }: ApplyAnswer): Manifest {
-  const startAt = effects?.keptStartAt;
-  return manifest.kind === "CronJob" && startAt !== undefined ? { ...manifest, startAt } : manifest;
+/** The manifest as the server applies it, with a kept `startAt` and a person's suspension. */
+export function asApplied(manifest: Manifest, { effects = {} }: ApplyAnswer): Manifest {
+  if (manifest.kind !== "CronJob") return manifest;
+  const { keptStartAt: startAt, staysSuspended: suspended } = effects;
+  return { ...manifest, ...(startAt && { startAt }), ...(suspended && { suspended }) };
+}
+
+/** What follows from a deletion or a prune. */
+export function deletionLines(
+  context: Context,
+  { name, cancelledRuns, activeRuns = [], nodes }: Deletion,
+): readonly string[] {
+  const runs = cancelledRuns === 1 ? "run is" : "runs are";
+  return [
+    ...(cancelledRuns ? [`${cancelledRuns} waiting ${runs} cancelled`] : []),
+    ...activeRunLines(context, name, activeRuns),
+    ...(nodes ? [`its containers stop on ${nodes.join(", ")}`] : []),
+  ];
 }
 
 /** The runs that a deletion, a suspension or a new template leaves as they are. */
-export function activeRunLines(
+function activeRunLines(
   { lineFor }: Context,
   cronJob: string,
   runs: readonly ActiveRun[],

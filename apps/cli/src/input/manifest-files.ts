@@ -1,31 +1,26 @@
-import type { Dirent } from "node:fs";
-import { readdir, realpath, stat } from "node:fs/promises";
-import { join, resolve } from "node:path";
 import type { Diagnostic, Manifest, Position } from "@mesh/declaration";
 import { formatDiagnostic, parseManifestsYaml } from "@mesh/declaration/yaml";
-import { badInput, badText, cannot } from "../errors/command-error.ts";
+import { Option } from "commander";
+import { badInput, badText } from "../errors/command-error.ts";
 import { frameLines } from "../errors/report.ts";
 import { paintFor } from "../output/paint.ts";
 import { namesText } from "../output/table.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
+import { findManifestFiles, type Looking } from "./manifest-folders.ts";
 import { several } from "./options.ts";
 import { nameOfGiven, readGivenText } from "./text-files.ts";
 
 /** `-f FILE`, several times or with several files after it; each command of manifests takes it. */
 export const fileOption = [
   "-f, --file <file>",
-  "a manifest file or a folder of them, may be given several times; - reads standard input",
+  "a manifest file, or a folder with its subfolders; repeatable; - reads standard input",
   several,
 ] as const;
 
-export const recursiveOption = ["-R, --recursive", "read folders recursively"] as const;
+/** `-R` is accepted as in kubectl, and changes nothing: subfolders are always read. */
+export const recursiveOption = (): Option => new Option("-R, --recursive").hideHelp();
 
-/** How to search for files. */
-export interface Looking {
-  readonly recursive?: boolean | undefined;
-}
-
-export interface GivenFiles extends Looking {
+export interface GivenFiles {
   readonly file?: readonly string[];
 }
 
@@ -70,8 +65,7 @@ export async function readManifestFiles(
   surroundings: Surroundings,
   looking: Looking = {},
 ): Promise<readonly ManifestFile[]> {
-  const files: string[] = [];
-  for (const file of given) files.push(...(await filesAt(file, surroundings, looking)));
+  const files = await findManifestFiles(given, surroundings, looking);
   const read: ManifestFile[] = [];
   const dates = { now: surroundings.now(), zones: surroundings.zones };
   for (const file of files) {
@@ -146,16 +140,12 @@ export function framesOf(file: ManifestFile, severity: Diagnostic["severity"]): 
 }
 
 /** A manifest's kind and name, such as `module/kometa`. */
-export function manifestName(manifest: Manifest): string {
-  switch (manifest.kind) {
-    case "Module":
-      return `module/${manifest.module}`;
-    case "Job":
-      return `job/${manifest.name}`;
-    case "CronJob":
-      return `cronjob/${manifest.name}`;
-  }
-}
+export const manifestName = (manifest: Manifest): string =>
+  `${manifest.kind.toLowerCase()}/${ownName(manifest)}`;
+
+/** A manifest's name without its kind. */
+export const ownName = (manifest: Manifest): string =>
+  manifest.kind === "Module" ? manifest.module : manifest.name;
 
 const UNPINNED = "image.not-pinned";
 
@@ -177,82 +167,4 @@ export function unpinnedFrames(manifests: readonly Manifest[]): readonly string[
     `   = help: docker pull ${first} prints its digest: write ${first}@sha256:...`,
   ];
   return [frame.join("\n")];
-}
-
-/** The files that a name stands for: itself, or the manifests of a folder. */
-async function filesAt(
-  file: string,
-  surroundings: Surroundings,
-  { recursive = false }: Looking,
-): Promise<readonly string[]> {
-  if (file === "-") return [file];
-  if (!(await isFolder(file, surroundings))) return [file];
-  const found = await manifestsIn(file, surroundings, recursive);
-  if (found.length > 0) return found;
-  const deeper = recursive ? [] : await manifestsIn(file, surroundings, true);
-  const help =
-    deeper.length === 0 ? undefined : `add -R to include subfolders, such as ${deeper[0]}`;
-  throw badInput("usage.file", `${file} has no file *.yaml, *.yml or *.json`, help);
-}
-
-const isFolder = (path: string, surroundings: Surroundings): Promise<boolean> =>
-  stat(resolve(surroundings.workingDirectory, path)).then(
-    (found) => found.isDirectory(),
-    () => false,
-  );
-
-const isHidden = ({ name }: Dirent): boolean => name.startsWith(".") || name === "node_modules";
-
-async function entriesOf(folder: string, surroundings: Surroundings): Promise<readonly Dirent[]> {
-  const entries = await readdir(resolve(surroundings.workingDirectory, folder), {
-    withFileTypes: true,
-  }).catch((error: Error) => {
-    throw cannot("file", `${folder} cannot be read: ${error.message}`);
-  });
-  return entries.sort((a, b) => (a.name < b.name ? -1 : 1));
-}
-
-async function manifestsIn(
-  folder: string,
-  surroundings: Surroundings,
-  recursive: boolean,
-): Promise<readonly string[]> {
-  const found: string[] = [];
-  for (const entry of await entriesOf(folder, surroundings)) {
-    const path = join(folder, entry.name);
-    if (!entry.isDirectory()) found.push(...(/\.(ya?ml|json)$/.test(entry.name) ? [path] : []));
-    else if (recursive && !isHidden(entry))
-      found.push(...(await manifestsIn(path, surroundings, true)));
-  }
-  return found;
-}
-
-/**
- * The folders below the given ones that hold manifests and are not read: subfolders without `-R`,
- * and links to folders. Hidden folders, such as `.github`, are not listed.
- */
-export async function unreadFolders(
-  given: readonly string[],
-  surroundings: Surroundings,
-  { recursive = false }: Looking,
-): Promise<readonly { readonly folder: string; readonly isLink: boolean }[]> {
-  const real = (file: string): Promise<string> =>
-    realpath(resolve(surroundings.workingDirectory, file)).catch(() => file);
-  const files = await Promise.all(given.map((file) => filesAt(file, surroundings, { recursive })));
-  const read = new Set(await Promise.all(files.flat().map(real)));
-  const unread: { folder: string; isLink: boolean }[] = [];
-  const visit = async (folder: string): Promise<void> => {
-    for (const entry of await entriesOf(folder, surroundings).catch(() => [])) {
-      const path = join(folder, entry.name);
-      if (isHidden(entry) || !(await isFolder(path, surroundings))) continue;
-      if (recursive && entry.isDirectory()) await visit(path);
-      else {
-        const found = await manifestsIn(path, surroundings, true).catch(() => [path]);
-        const isRead = (await Promise.all(found.map(real))).every((one) => read.has(one));
-        if (!isRead) unread.push({ folder: path, isLink: !entry.isDirectory() });
-      }
-    }
-  };
-  for (const file of given) await visit(file);
-  return unread;
 }

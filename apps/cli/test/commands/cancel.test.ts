@@ -1,5 +1,4 @@
 import { describe, expect, it } from "vitest";
-import { DAY } from "../../../../packages/fleet/test/support/harness.ts";
 import { IMAGE, MINUTE, type Scene, startScene } from "../support/problem-scenarios.ts";
 
 const DUMP = {
@@ -28,15 +27,11 @@ async function statuses({ cli }: Scene, namespace = "shop"): Promise<string[]> {
 
 describe.each([
   ["deleted", ({ mesh }: Scene) => mesh.deleteCronJob("shop", "dump")],
-  ["pruned", ({ mesh }: Scene) => mesh.pruneCronJobs("shop", { owner: "infra", keep: [] })],
+  ["pruned", ({ mesh }: Scene) => mesh.prune("shop", { owner: "infra", keep: [] })],
 ])("mesh cancel of a CronJob that was %s", (_, remove) => {
-  it.each([0, 7])("ends its runs after %i days and a restart, and no others", async (days) => {
+  it("finds its waiting runs cancelled, and no others", async () => {
     const scene = await startWaiting();
     await remove(scene);
-    await scene.mesh.suspendCronJob("default", "dump");
-    scene.clock.step(days * DAY);
-    await scene.restart();
-    expect(await scene.cli("cancel cronjob/shop/dump")).toMatchObject({ exitCode: 0 });
     expect(await statuses(scene)).toEqual(["cancelled", "cancelled"]);
     expect(await statuses(scene, "default")).toEqual(["pending", "pending"]);
     const again = await scene.cli("cancel cronjob/shop/dump");
@@ -45,16 +40,20 @@ describe.each([
   });
 
   it("ends the runs of every CronJob that has had the name", async () => {
-    const scene = await startWaiting();
-    await remove(scene);
-    for (const id of ["three", "four"]) {
-      scene.clock.pass(MINUTE / 10);
+    const scene = await startScene();
+    for (const id of ["one", "two", "three"]) {
       await scene.mesh.applyCronJob("shop", DUMP, { owner: "infra" });
       await scene.mesh.triggerCronJob("shop", "dump", { id });
-      if (id === "three") await remove(scene);
+      await scene.settle();
+      for (const { taskId } of await scene.host.tasks()) {
+        await scene.host.report(taskId, { status: "running" });
+      }
+      if (id !== "three") await remove(scene);
+      scene.clock.pass(MINUTE / 10);
     }
+    await scene.restart();
     await scene.cli("cancel cronjob/dump -n shop");
-    expect(await statuses(scene)).toEqual(Array(4).fill("cancelled"));
+    expect(await statuses(scene)).toEqual(Array(3).fill("cancelled"));
   });
 
   it("stops a run that a node has started", async () => {

@@ -25,7 +25,8 @@ const owner = () => `--owner ${namespace}`;
 const prune = () => `--prune ${owner()}`;
 
 it("a renamed CronJob ends up once, and diff and a dry run show that first", async () => {
-  await run(`apply ${owner()}`, cron("rep"), job());
+  await run(`apply ${owner()}`, cron("rep"));
+  await run("apply", job());
   await run("apply", cron("rep"), cron("unowned"));
   await run("apply --owner other", cron("theirs"));
   await run(`apply ${owner()}`, cron("report"));
@@ -76,6 +77,7 @@ it("a CronJob of another owner is refused before anything changes", async () => 
 
 it("nothing is pruned without an owner, a manifest, valid files or a complete apply", async () => {
   await run(`apply ${owner()}`, cron("a"), job());
+  await server.client.cancelJob(namespace, "seed");
   const results = [
     await run("apply --prune", cron("b")),
     await run("diff --prune", cron("b")),
@@ -85,7 +87,7 @@ it("nothing is pruned without an owner, a manifest, valid files or a complete ap
     await run(`apply ${prune()}`, cron("b"), job("command: [other]\n")),
   ];
   expect(results.map(({ exitCode }) => exitCode)).toEqual([2, 2, 2, 2, 1, 1]);
-  expect(await names()).toEqual(["a", "b"]);
+  expect(await names()).toEqual(["a"]);
 });
 
 it("the owner's CronJobs in another namespace stay, and the namespace is named", async () => {
@@ -93,6 +95,44 @@ it("the owner's CronJobs in another namespace stay, and the namespace is named",
   const { err } = await run(`apply ${prune()}`, cron("b"));
   expect(err).toContain("this owner also has CronJobs in default");
   expect(await names("default")).toEqual(["a"]);
+});
+
+it("an owner that already has its CronJobs in two namespaces keeps both", async () => {
+  await server.mesh(["apply", "-f", "-", "--owner", namespace], cron("twin"));
+  expect((await run(`apply ${prune()}`, cron("twin"))).err).toContain(
+    `first run: mesh delete -n default cronjob/twin`,
+  );
+  await run(`apply ${owner()}`, cron("twin"));
+  expect((await run(`apply ${prune()}`, cron("twin"))).exitCode).toBe(0);
+  expect([await names(), await names("default")]).toEqual([
+    ["twin"],
+    expect.arrayContaining(["twin"]),
+  ]);
+});
+
+it("a module is pruned by the last of its owners, and never one that was applied without", async () => {
+  const module = (name: string) => `module: ${name}\nversion: 1\nresources: []\n`;
+  const modules = async () => (await server.client.modules()).map((one) => one.module);
+  await run(`apply ${owner()}`, module("shared"), module("again"));
+  await run("apply --owner other", module("shared"));
+  await server.client.deleteModule("again");
+  await run("apply", module("again"));
+  // A CLI that lists only its CronJobs prunes only those.
+  await server.client.prune(namespace, { owner: "other", keep: [] });
+  await run(`apply ${prune()}`, cron("a"));
+  expect(await modules()).toEqual(["again", "shared"]);
+  expect((await run("apply --prune --owner other", cron("b"))).out).toContain(
+    "module/shared pruned",
+  );
+  expect(await modules()).toEqual(["again"]);
+});
+
+it("a prune spares a later Job that has the name of an applied one", async () => {
+  await run(`apply ${owner()}`, job());
+  await server.client.cancelJob(namespace, "seed");
+  await run("create", job());
+  expect((await run(`apply ${prune()}`, cron("a"))).out).not.toContain("pruned");
+  expect((await server.client.job(namespace, "seed")).state.job.status).toBe("pending");
 });
 
 it("a server without owners is sent no manifest", async () => {

@@ -37,14 +37,15 @@ describe.each([
   });
 });
 
-it("a refused manifest stops a prune, and each command says so", async () => {
+it("a refused Job stops an apply with a prune, and each command says so", async () => {
   const { cli, mesh } = await startScene();
   const job = (command: string) =>
     JSON.stringify({ name: "seed", image: IMAGE, command: [command] });
   await cli("apply -f - --owner infra", `${manifest({})}\n---\n${job("a")}`);
+  await mesh.cancelJob("default", "seed");
   for (const command of ["diff", "apply --dry-run", "apply"]) {
     const { exitCode, err } = await cli(`${command} -f - --prune --owner infra`, job("b"));
-    expect([exitCode, err]).toEqual([1, expect.stringContaining("nothing is pruned")]);
+    expect([exitCode, err]).toEqual([1, expect.stringContaining("nothing is applied")]);
   }
   expect(await mesh.cronJobs("default")).toHaveLength(1);
 });

@@ -198,9 +198,6 @@ describe("a run that waits for its turn", () => {
       const scene = await afterOutage(51);
       if (first === "running") await report(scene, { status: "running" });
       expect(await cli(scene, "describe cronjob dump")).toMatch(/^active .*, and more$/m);
-      expect(await cli(scene, "delete cronjob dump")).toContain(
-        "more than 10 runs continue, or start later; to stop them: mesh cancel cronjob/dump",
-      );
       // The node asks for work before each request, so it gets every run that has its turn.
       const offered = new Set<string>();
       const fetch: Fetch = async (...request) => {

@@ -165,12 +165,11 @@ describe("several things, one by one", () => {
     expect(calls).toBe(2);
   });
 
-  it("mesh delete names the runs of a CronJob that continue", async () => {
+  it("mesh delete counts the runs of a CronJob that it cancels", async () => {
     await apply(cronJob("busy", "0 9 * * *"));
     await server.mesh(["trigger", "busy"]);
     const { out } = await server.mesh(["delete", "cronjob", "busy"]);
-    const [, name = ""] = /^cronjob\/busy deleted\n.*continues.*mesh cancel (\S+)$/.exec(out) ?? [];
-    expect(await server.mesh(["cancel", name])).toMatchObject({ exitCode: 0 });
+    expect(out).toBe("cronjob/busy deleted\n  1 waiting run is cancelled");
   });
 
   it("mesh delete: each name is reported, and one that is not there stops no other", async () => {
@@ -220,7 +219,7 @@ describe("mesh diff", () => {
 });
 
 describe("a folder of manifests", () => {
-  it("all in the order of their names, and with -R those below", async () => {
+  it("all in the order of their names, with those below", async () => {
     file("many/b.yml", job("f-b"));
     file("many/a.yaml", job("f-a"));
     file("many/c.json", JSON.stringify({ name: "f-c", image }));
@@ -228,25 +227,18 @@ describe("a folder of manifests", () => {
     file("many/aa/d.yaml", cronJob("f-d", "0 9 * * *"));
     const names = async (...argv: string[]) =>
       (await server.mesh(argv)).out.match(/(?<=^|: )\w+\/f-\w/gm);
-    expect(await names("apply", "-f", "many")).toEqual(["job/f-a", "job/f-b", "job/f-c"]);
     const all = ["job/f-a", "cronjob/f-d", "job/f-b", "job/f-c"];
-    expect(await names("validate", "-R", "many")).toEqual(all);
+    expect(await names("validate", "many")).toEqual(all);
+    expect(await names("apply", "-f", "many")).toEqual(all);
     expect(await names("apply", "-R", "-f", "many")).toEqual(all);
-    expect((await server.mesh(["diff", "-R", "-f", "many/"])).exitCode).toBe(0);
-    expect((await server.mesh(["simulate", "-R", "many"])).out).toMatch(/^f-d {2}/);
-    expect(await names("delete", "-R", "-f", "many")).toEqual(all);
+    expect((await server.mesh(["diff", "-f", "many/"])).exitCode).toBe(0);
+    expect((await server.mesh(["simulate", "many"])).out).toMatch(/^f-d {2}/);
+    expect(await names("delete", "-f", "many")).toEqual(all);
   });
 
-  it("one without manifests reports it, and where there are some", async () => {
-    file("outer/inner/a.yaml", job("deep"));
+  it("one without manifests reports it", async () => {
     file("bare/readme.md", "");
-    const outer = await server.mesh(["apply", "-f", "outer"]);
-    expect(outer).toMatchObject({ exitCode: 2 });
-    expect(outer.err.split("\n")).toEqual([
-      "error: outer has no file *.yaml, *.yml or *.json",
-      "help: add -R to include subfolders, such as outer/inner/a.yaml",
-    ]);
-    const bare = await server.mesh(["validate", "-R", "bare"]);
+    const bare = await server.mesh(["validate", "bare"]);
     expect(bare.err).toBe("error: bare has no file *.yaml, *.yml or *.json");
   });
 

@@ -8,7 +8,7 @@ import { baseOf, type Period, type ScheduleState, spreadOffsetMs } from "../mode
 import { intervalOf, MINUTE, openWindow, periodsOf } from "../model/window.ts";
 
 /** A removed schedule that returns within this time catches up, as after an outage. */
-const DEPLOY_MS = 15 * MINUTE;
+export const DEPLOY_MS: number = 15 * MINUTE;
 
 /** The instants later than `after`, up to and including `through`. */
 type Span = Pick<Period, "after" | "through">;

@@ -75,7 +75,8 @@ export function createSchedule(
     const problems = checkTiming(admitted, { after: createdAt, zones: options.zones });
     if (problems.length > 0) throw new ScheduleSpecError(problems);
   }
-  return { v: 2, uid, spec: admitted, generation: 1, createdAt };
+  const state = { v: 2, uid, spec: admitted, generation: 1, createdAt } as const;
+  return admitted.suspended ? { ...state, suspendedBy: "spec" } : state;
 }
 
 /**
@@ -83,8 +84,9 @@ export function createSchedule(
  * old one stays due. A `startAt` that has moved as far as the clock since it was set is not applied
  * (`timing.start-kept`). `warnings` also names each month that loses the run of `monthlyPosition`
  * (`timing.run-lost`) or gets a second one (`timing.run-repeated`).
- * If the new spec has no `suspended`, a suspended schedule stays suspended; `false` resumes it, as
- * {@link resumeSchedule} does. An equal spec changes nothing.
+ * A spec without `suspended` ends the suspension of an earlier spec, but not that of
+ * {@link suspendSchedule}; `false` ends both, as {@link resumeSchedule} does. An equal spec changes
+ * nothing.
  * Throws a `ScheduleSpecError` that lists every problem. The name cannot change, because the names
  * of the runs begin with it.
  */
@@ -96,7 +98,9 @@ export function updateSchedule(
   checkState(state);
   const at = { now: checkInstant(options?.now, "now"), zones: options.zones };
   const known = adoptDefaults(state);
-  const admitted = admitSpec(spec, { zones: at.zones, suspended: known.spec.suspended === true });
+  // A stored suspension without `suspendedBy` may be a person's, so it stays.
+  const suspended = known.spec.suspended === true && known.suspendedBy === undefined;
+  const admitted = admitSpec(spec, { zones: at.zones, suspended });
   if (admitted.name !== known.spec.name) throw renamed(known.spec.name, admitted.name);
   const { spec: next, start, warnings: ofStart } = decideStartAt(known, admitted, at);
   const fields = Object.keys({ ...known.spec, ...next }) as (keyof ScheduleSpec)[];
@@ -106,7 +110,7 @@ export function updateSchedule(
       ofStart,
     );
   }
-  const edit = next.suspended ? suspendSchedule(known, at) : resumeSchedule(known, at);
+  const edit = next.suspended ? suspendBySpec(known, at) : resumeSchedule(known, at);
   const changes = { spec: next, generation: known.generation + 1, ...(start && { start }) };
   const hasSameSpread = known.spec.spreadSeconds === next.spreadSeconds;
   const old = hasSameSpread ? edit.schedule : closeSpread(edit.schedule, at.now);
@@ -126,12 +130,16 @@ export function updateSchedule(
   return withWarnings({ ...edit, schedule }, [...ofStart, ...ofMonths]);
 }
 
-/** The schedule, suspended: nothing is due until it is resumed. Idempotent. */
+/**
+ * The schedule, suspended: nothing is due until it is resumed, also if a later spec omits
+ * `suspended`. Idempotent.
+ */
 export function suspendSchedule(state: ScheduleState, options: { now: Instant }): ScheduleEdit {
   checkState(state);
   const suspendedAt = checkInstant(options?.now, "now");
-  if (state.spec.suspended) return { schedule: state };
-  return { schedule: { ...withSuspended(state, true), suspendedAt } };
+  if (!state.spec.suspended) return { schedule: { ...withSuspended(state, true), suspendedAt } };
+  const { suspendedBy, ...schedule } = state;
+  return { schedule: suspendedBy === undefined ? state : schedule };
 }
 
 /**
@@ -184,7 +192,15 @@ export function restoreSchedule(
   return edit.passedOver === undefined ? edit : { ...edit, reason: "restored" };
 }
 
-function withSuspended(state: ScheduleState, suspended: boolean): ScheduleState {
+function suspendBySpec(state: ScheduleState, options: { now: Instant }): ScheduleEdit {
+  if (state.spec.suspended) return { schedule: state };
+  return { schedule: { ...suspendSchedule(state, options).schedule, suspendedBy: "spec" } };
+}
+
+function withSuspended(
+  { suspendedBy: _, ...state }: ScheduleState,
+  suspended: boolean,
+): ScheduleState {
   return { ...state, spec: { ...state.spec, suspended }, generation: state.generation + 1 };
 }
 

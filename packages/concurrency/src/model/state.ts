@@ -20,6 +20,8 @@ export interface ScheduleState {
   readonly backlog?: readonly Period[];
   /** When the schedule was suspended. A resume passes over only what came due since. */
   readonly suspendedAt?: Instant;
+  /** Present if only a spec has asked for the suspension, so a spec without it resumes. */
+  readonly suspendedBy?: "spec";
   /** The occurrences up to this instant had come due when an edit changed `spreadSeconds`. */
   readonly dueThrough?: Instant;
   /** Present once an edit has given another `startAt`. */

@@ -59,6 +59,7 @@ const stateShape = /* @__PURE__ */ later(() =>
         effectiveFrom: instant,
         backlog: listOf(mapOf({ after: instant, through: instant, spec: specShape })),
         suspendedAt: instant,
+        suspendedBy: oneOf(["spec"]),
         dueThrough: instant,
         start: mapOf({ setAt: instant }, { hasMoved: flag, ignoredAt: instant }),
         heldAt: instant,

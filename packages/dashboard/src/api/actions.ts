@@ -174,7 +174,7 @@ export const resumeAll: Action = {
 
 export const remove = (row: Named): Action => ({
   name: `Delete ${labelOf(row)}`,
-  will: "No more runs are scheduled. Active runs continue, and the history is kept.",
+  will: "Waiting runs are cancelled. Started runs continue, and the history is kept.",
   isDanger: true,
   async run() {
     await post(withQuery(schedulePath(row, "remove"), { namespace: row.namespace }));

@@ -33,9 +33,8 @@ export interface ManifestComparison {
 /**
  * What changes if `after` replaces `before`, which has the same kind and name. The comparison is
  * semantic: a default that is written out, another spelling of a schedule, an image or a quantity,
- * and the order of fields are no change. A schedule with a `dialect` is compared as text. If
- * `after` omits `suspended`, that field counts as unchanged. Both manifests must come from
- * `parseManifest`.
+ * and the order of fields are no change. A schedule with a `dialect` is compared as text. Both
+ * manifests must come from `parseManifest`.
  */
 export function compareManifests(before: Manifest, after: Manifest): ManifestComparison {
   checkParsed(before, "before");
@@ -44,14 +43,12 @@ export function compareManifests(before: Manifest, after: Manifest): ManifestCom
   if (before.kind === "Module" && after.kind === "Module") {
     return { changes, before: alignModule(changes, before, after) };
   }
-  const { suspended, ...others } = before as { readonly suspended?: boolean };
-  const kept = "suspended" in after && after.suspended !== undefined ? { suspended } : {};
   const [was, is] = [timingDefaults(before), timingDefaults(after)];
   const defaults = after.kind === "CronJob" ? { ...CRONJOB, ...is } : JOB;
   // `defaults` are those of `after`. Where a default of `before` differs, write it into `before`.
   const own = Object.entries(was).filter(([field, value]) => fieldOf(is, field) !== value);
   const aligned = align(changes, {
-    before: { ...Object.fromEntries(own), ...others, ...kept },
+    before: { ...Object.fromEntries(own), ...before },
     after,
     defaults,
     path: [],

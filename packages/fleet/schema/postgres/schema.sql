@@ -225,6 +225,15 @@ create table output_sizes (
 );
 create index output_sizes_at on output_sizes (at, of_run, size);
 
+create table owned (
+  owner text not null,
+  namespace text not null,
+  kind text not null,
+  name text not null,
+  id text not null,
+  primary key (owner, namespace, kind, name)
+);
+
 create table probes (
   id integer not null,
   at bigint not null,

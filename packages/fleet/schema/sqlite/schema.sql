@@ -314,6 +314,15 @@ create table mesh_output_sizes (
 );
 create index mesh_output_sizes_at on mesh_output_sizes (at, of_run, size);
 
+create table mesh_owned (
+  owner text not null,
+  namespace text not null,
+  kind text not null,
+  name text not null,
+  id text not null,
+  primary key (owner, namespace, kind, name)
+);
+
 create table mesh_probes (
   id int primary key,
   at bigint not null

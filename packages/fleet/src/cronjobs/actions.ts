@@ -62,7 +62,9 @@ export function callsOf(fleet: Fleet): DashboardOptions["calls"] {
       await resumeCronJob(fleet, namespaceOf(options), targetOf(name, options), { catchUp });
       return undefined;
     },
-    remove: (name, options) => deleteCronJob(fleet, namespaceOf(options), targetOf(name, options)),
+    async remove(name, options) {
+      await deleteCronJob(fleet, namespaceOf(options), targetOf(name, options));
+    },
     async cancel(id, options) {
       const { state } = await cancelJob(fleet, namespaceOf(options), id);
       return state.job.status === "cancelled";

@@ -1,6 +1,7 @@
 import { isScheduleSpecError, isScheduleStateError, type ScheduleSpec } from "@mesh/concurrency";
 import { isCronSyntaxError, isTimeZoneError, timetable, type ZoneSource } from "@mesh/cron";
 import { type CronJobManifest, compareManifests, scheduleFromManifest } from "@mesh/declaration";
+import { quote } from "@mesh/input";
 import type { ApplyAnswer, CronJobView } from "@mesh/protocol";
 import type { CronJob, JobTemplate } from "@mesh/scheduler";
 import type { Edited } from "@mesh/scheduler/control-plane";
@@ -14,7 +15,6 @@ import { requireNamespace } from "../resources/namespaces.ts";
 import { missingSecrets } from "../resources/secrets.ts";
 import { effectsOf } from "./effects.ts";
 import { cronJobEvent, readCronJob, templateOf } from "./manage.ts";
-import { checkOwner } from "./owners.ts";
 
 const EDIT_WARNING = /^(timing\.(run-|start-kept|never)|schedule\.(dialect-)?clock-change)/;
 
@@ -52,8 +52,9 @@ export async function applyCronJob(
   const edited = (await apply(fleet, namespace, manifest, options)) as Edited;
   const { before: known, after, passedOver } = edited;
   const before = known && manifestOf(known);
-  // A `startAt` that moves with the clock is not applied.
-  const applied = { ...manifest, ...(after.startAt && { startAt: after.startAt }) };
+  // A `startAt` that moves with the clock is not applied, and a person's suspension stays.
+  const { startAt, suspended } = after;
+  const applied = { ...manifest, ...(startAt && { startAt }), ...(suspended && { suspended }) };
   const changes = before && compareManifests(before, applied).changes;
   // Another spelling is stored as well, but it changes nothing.
   const outcome = changes === undefined ? "created" : changes.length > 0 ? "updated" : "unchanged";
@@ -135,4 +136,17 @@ function refusedBy(error: unknown): unknown {
     return refusal(400, "cronjob.invalid", error.message);
   }
   return error;
+}
+
+/** Throws if the CronJob has another owner. Returns whether this one takes it over. */
+async function checkOwner(
+  { scheduler }: Fleet,
+  { namespace, name, owner }: Record<"namespace" | "name" | "owner", string>,
+): Promise<boolean> {
+  const [known] = await scheduler.schedules.list({ namespace, name, limit: 1 });
+  if (known === undefined || known.owner === owner) return false;
+  if (known.owner === undefined) return true;
+  const text = `CronJob ${name} belongs to the owner ${quote(known.owner)}`;
+  const help = "rename it, or first remove it from that owner's files and apply them with --prune";
+  throw refusal(409, "cronjob.other-owner", text, help);
 }

@@ -7,7 +7,13 @@ import {
 } from "@mesh/concurrency";
 import { triggerName } from "@mesh/concurrency/internal";
 import { activeRun } from "@mesh/jobs";
-import type { ActiveRunsView, CronJobView, DecisionView, ResumeAnswer } from "@mesh/protocol";
+import type {
+  ActiveRunsView,
+  CronJobView,
+  DecisionView,
+  Deletion,
+  ResumeAnswer,
+} from "@mesh/protocol";
 import type { JobTemplate } from "@mesh/scheduler";
 import {
   factsOf,
@@ -95,11 +101,35 @@ function triggered(name: string, id: string): string {
   }
 }
 
-/** Deletes a CronJob. Its runs continue, and its ledger stays readable until retention ends. */
-export async function deleteCronJob(fleet: Fleet, namespace: string, name: string): Promise<void> {
+/** Deletes a CronJob. Its ledger stays readable until retention ends. */
+export async function deleteCronJob(
+  fleet: Fleet,
+  namespace: string,
+  name: string,
+): Promise<Deletion> {
   const record = await requireSchedule(fleet, namespace, name);
+  const deletion = await deletionOf(fleet, record);
   await fleet.scheduler.schedules.remove(record);
   fleet.feed.emit(cronJobEvent(record, "cronjob.deleted", "is deleted"));
+  return deletion;
+}
+
+/** What deleting a CronJob now does to its runs. */
+export async function deletionOf(
+  { scheduler }: Fleet,
+  { namespace, name }: Pick<ScheduleRecord, "namespace" | "name">,
+): Promise<Deletion> {
+  const { cancelledCount, continuing } = await scheduler.schedules.previewRemoval({
+    namespace,
+    name,
+  });
+  const activeRuns = continuing.flatMap(activeOf);
+  return {
+    kind: "CronJob",
+    name,
+    ...(cancelledCount > 0 && { cancelledRuns: cancelledCount }),
+    ...(activeRuns.length > 0 && { activeRuns }),
+  };
 }
 
 export async function readCronJob(

@@ -68,6 +68,12 @@ export const MIGRATIONS: readonly Migration[] = [
     `alter table ${of("nodes")} add column described_at bigint`,
     `alter table ${of("nodes")} add column nodes_version bigint`,
   ],
+  // A prune also deletes Jobs and modules. `id` is a Job's id, or a module's name.
+  ({ of }) => [
+    `create table ${of("owned")} (
+      owner text not null, namespace text not null, kind text not null, name text not null,
+      id text not null, primary key (owner, namespace, kind, name))`,
+  ],
 ];
 
 /** Brings the fleet's tables up to date. */

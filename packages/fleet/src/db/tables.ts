@@ -17,6 +17,7 @@ export type Table =
   | "open_problems"
   | "output"
   | "output_sizes"
+  | "owned"
   | "probes"
   | "receivers"
   | "secrets"

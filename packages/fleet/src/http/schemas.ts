@@ -82,20 +82,35 @@ export const jobsQuery = v.strictObject({
 export const tasksQuery = v.strictObject({ limit: limit(500), cursor, job: v.optional(name) });
 export const decisionsQuery = v.strictObject({ limit: limit(20), cursor });
 const yesOrNo = v.optional(v.picklist(["true", "false"]), "false");
-/** With `dryRun` nothing is stored, and the response is the same. */
-export const applyQuery = v.strictObject({ dryRun: yesOrNo, preview: yesOrNo });
 const owner = v.pipe(
   v.string(),
   // biome-ignore lint/suspicious/noControlCharactersInRegex: an owner is printed and stored
   v.regex(/^[^\x00-\x1f]{1,200}$/, "must have 1 to 200 characters, and no control characters"),
 );
+/** With `dryRun` nothing is stored, and the response is the same. */
 export const applyCronJobQuery = v.strictObject({
   dryRun: yesOrNo,
   preview: yesOrNo,
   owner: v.optional(owner),
 });
-export const pruneBody = v.strictObject({ owner, keep: v.array(name) });
-export const applyJobQuery = v.strictObject({ replace: yesOrNo, dryRun: yesOrNo });
+export const applyModuleQuery = v.strictObject({
+  dryRun: yesOrNo,
+  preview: yesOrNo,
+  owner: v.optional(owner),
+  namespace: v.optional(name),
+});
+export const pruneQuery = v.strictObject({ preview: yesOrNo });
+export const pruneBody = v.strictObject({
+  owner,
+  keep: v.array(name),
+  keepJobs: v.optional(v.array(name)),
+  keepModules: v.optional(v.array(name)),
+});
+export const applyJobQuery = v.strictObject({
+  replace: yesOrNo,
+  dryRun: yesOrNo,
+  owner: v.optional(owner),
+});
 export const runsQuery = v.strictObject({
   namespace: v.optional(name),
   schedule: v.optional(name),

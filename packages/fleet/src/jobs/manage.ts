@@ -6,7 +6,7 @@ import {
   type JobSpec,
   type JobStatus,
 } from "@mesh/jobs";
-import { DEFAULT_REQUESTS, decideApplication } from "@mesh/jobs/internal";
+import { awaitsAttempt, DEFAULT_REQUESTS, decideApplication } from "@mesh/jobs/internal";
 import type { ApplyAnswer, JobView } from "@mesh/protocol";
 import {
   factsOf,
@@ -22,6 +22,7 @@ import { jobIdOf, retiredIdOf } from "../model/job-ids.ts";
 import { demandOf, nameOf, newJob, specOfRecord } from "../model/job-spec.ts";
 import { jobEvent, jobView } from "../model/job-views.ts";
 import { requireNamespace } from "../resources/namespaces.ts";
+import { saveOwned } from "../resources/owned.ts";
 import { missingSecrets } from "../resources/secrets.ts";
 import { findJob, stateOf } from "./lookup.ts";
 
@@ -89,7 +90,11 @@ export async function applyJob(
   fleet: Fleet,
   namespace: string,
   { manifest, warnings: found }: Admitted<"Job">,
-  options: { readonly replace: boolean; readonly dryRun: boolean },
+  {
+    replace,
+    dryRun,
+    owner,
+  }: { readonly replace: boolean; readonly dryRun: boolean; readonly owner?: string | undefined },
 ): Promise<ApplyAnswer> {
   await requireNamespace(fleet, namespace);
   const spec = specOfManifest(manifest);
@@ -98,25 +103,38 @@ export async function applyJob(
   if (known !== undefined) refuseUnreadable(known);
   const before = known && ({ kind: "Job", ...specOfRecord(known) } as const);
   const isSame = known && hasDefinition(known, manifest);
+  const isWaiting = known !== undefined && awaitsAttempt(readJob(known));
   const decided = decideApplication(
-    known && { status: known.status as JobStatus, isSame: isSame === true },
-    options,
+    known && { status: known.status as JobStatus, isSame: isSame === true, isWaiting },
+    { replace, hasOwner: owner !== undefined },
   );
-  const insert = async (): Promise<void> => {
-    const record = await insertJob(fleet, namespace, spec, options);
-    if (!options.dryRun) await keepApplied(fleet, record);
+  const keep = async (record: StoredJob): Promise<void> => {
+    if (dryRun) return;
+    await keepApplied(fleet, record);
+    if (owner === undefined) return;
+    await saveOwned(fleet, { owner, namespace, kind: "Job", name: spec.name, id: jobIdOf(record) });
   };
+  const insert = async (): Promise<void> =>
+    keep(await insertJob(fleet, namespace, spec, { dryRun }));
   switch (decided) {
     case "create":
       await insert();
       return { outcome: "created", warnings };
     case "unchanged":
-      if (!options.dryRun) await keepApplied(fleet, known as StoredJob);
+      await keep(known as StoredJob);
       return { outcome: "unchanged", warnings };
-    case "replace":
-      await insert();
-      if (!options.dryRun) await deleteJob(fleet, namespace, jobIdOf(known as StoredJob));
+    case "replace": {
+      const deleteKnown = () => deleteJob(fleet, namespace, jobIdOf(known as StoredJob));
+      // A waiting Job holds its name, so it goes first, once its successor has proved valid.
+      if (isWaiting) {
+        refusing(() => newJob(namespace, spec, fleet.scheduler.now()));
+        if (!dryRun) await deleteKnown().then(insert);
+      } else {
+        await insert();
+        if (!dryRun) await deleteKnown();
+      }
       return { outcome: "replaced", warnings, ...(before && { before }) };
+    }
     case "active": {
       const text = `Job ${spec.name} is still active with a different spec`;
       const help = "a Job is immutable: wait for it to finish, delete it, or use another name";

@@ -4,7 +4,7 @@ import {
   type ModuleManifest,
   renderDeclaration,
 } from "@mesh/declaration";
-import type { ApplyAnswer, ModuleView, PollRequest } from "@mesh/protocol";
+import type { ApplyAnswer, ApplyModuleOptions, ModuleView, PollRequest } from "@mesh/protocol";
 import type { Run } from "@mesh/scheduler/control-plane";
 import { declaredContainers } from "../admission/declared-containers.ts";
 import type { Admitted } from "../admission/manifests.ts";
@@ -13,6 +13,8 @@ import { isSameJson } from "../db/json.ts";
 import { keyString, type Page, type PageQuery, pager } from "../db/paging.ts";
 import { refusal } from "../errors/api-error.ts";
 import type { Fleet } from "../model/fleet.ts";
+import { requireNamespace } from "../resources/namespaces.ts";
+import { forgetModuleOwners, saveOwned } from "../resources/owned.ts";
 import {
   aheadWarnings,
   differences,
@@ -182,8 +184,9 @@ async function nodesOf(fleet: Fleet, name: string, run: Run = fleet.database.run
 export async function applyModule(
   fleet: Fleet,
   { manifest, warnings }: Admitted<"Module">,
-  { dryRun }: { readonly dryRun: boolean },
+  { dryRun = false, owner, namespace = "default" }: ApplyModuleOptions,
 ): Promise<ApplyAnswer> {
+  if (owner !== undefined) await requireNamespace(fleet, namespace);
   const sql = statements(fleet);
   const { module: name } = manifest;
   interface Done {
@@ -194,6 +197,9 @@ export async function applyModule(
     const [known] = (await run(sql.find, [name])).map(moduleOf);
     const nodes = await nodesOf(fleet, name, run);
     const before = known?.manifest;
+    if (owner !== undefined && !dryRun) {
+      await saveOwned(fleet, { owner, namespace, kind: "Module", name, id: name }, run);
+    }
     if (before !== undefined && compareManifests(before, manifest).changes.length === 0) {
       return { result: { outcome: "unchanged", nodes }, nodes: [] };
     }
@@ -226,6 +232,7 @@ export async function deleteModule(fleet: Fleet, name: string): Promise<void> {
     const nodes = await nodesOf(fleet, name, run);
     await run(sql.unassignAll, [name]);
     await run(sql.delete, [name]);
+    await forgetModuleOwners(fleet, name, run);
     const held = await recordChoice(fleet, { module: name, choice: "assignment" }, run);
     return { result: nodes, nodes: [...nodes, ...held] };
   });

@@ -10,7 +10,6 @@ import {
   suspendCronJob,
   triggerCronJob,
 } from "../cronjobs/manage.ts";
-import { pruneCronJobs } from "../cronjobs/owners.ts";
 import { readRuns } from "../cronjobs/runs.ts";
 import { type Routes, signalOf } from "../http/context.ts";
 import {
@@ -25,6 +24,7 @@ import {
   outputQuery,
   parseInput,
   pruneBody,
+  pruneQuery,
   resumeBody,
   runsQuery,
   tasksQuery,
@@ -40,6 +40,7 @@ import {
   readJobView,
   waitForAttempt,
 } from "../jobs/manage.ts";
+import { previewPrune, prune } from "../resources/prune.ts";
 
 interface InNamespace {
   Params: { ns: string };
@@ -58,10 +59,10 @@ export const jobRoutes: Routes = (app) => {
   });
 
   app.put<Named>(`${many}/:name`, async ({ fleet, params: { ns, name }, query, body }) => {
-    const { replace, dryRun } = parseInput(applyJobQuery, query);
+    const { replace, dryRun, owner } = parseInput(applyJobQuery, query);
     const admitted = admit("Job", body);
     checkPathName(name, admitted.manifest.name, "/name");
-    const options = { replace: replace === "true", dryRun: dryRun === "true" };
+    const options = { replace: replace === "true", dryRun: dryRun === "true", owner };
     return applyJob(fleet, ns, admitted, options);
   });
 
@@ -126,10 +127,14 @@ export const cronJobRoutes: Routes = (app) => {
     return { cronJobs: await fleet.scheduler.schedules.owners() };
   });
 
-  app.post<InNamespace>("/v1/namespaces/:ns/prune", async ({ fleet, params, query, body }) => {
-    parseInput(noQuery, query);
-    return pruneCronJobs(fleet, params.ns, parseInput(pruneBody, body));
-  });
+  app.post<InNamespace>(
+    "/v1/namespaces/:ns/prune",
+    { config },
+    async ({ fleet, params, query, body }) => {
+      const run = parseInput(pruneQuery, query).preview === "true" ? previewPrune : prune;
+      return run(fleet, params.ns, parseInput(pruneBody, body));
+    },
+  );
 
   app.get<InNamespace>(many, async ({ fleet, params: { ns }, query }) => {
     return readCronJobs(fleet, ns, parseInput(listQuery, query));
@@ -142,8 +147,7 @@ export const cronJobRoutes: Routes = (app) => {
 
   app.delete<Named>(one, async ({ fleet, params: { ns, name }, query }, reply) => {
     parseInput(noQuery, query);
-    await deleteCronJob(fleet, ns, name);
-    return reply.code(202).send();
+    return reply.code(202).send(await deleteCronJob(fleet, ns, name));
   });
 
   app.post<Named>(`${one}/suspend`, async ({ fleet, params: { ns, name }, query, body }) => {

@@ -8,7 +8,7 @@ import { actorOf, isReadOnly } from "../http/auth.ts";
 import type { Routes } from "../http/context.ts";
 import { signalOf } from "../http/context.ts";
 import {
-  applyQuery,
+  applyModuleQuery,
   cancelRunBody,
   eventsQuery,
   listQuery,
@@ -56,12 +56,12 @@ export const moduleRoutes: Routes = (app) => {
   const one = "/v1/modules/:name";
   const config = { allowsPreview: true };
   app.put<OneName>(one, { config }, async ({ fleet, caller, params: { name }, query, body }) => {
-    const { dryRun, preview } = parseInput(applyQuery, query);
+    const { dryRun, preview, ...ownership } = parseInput(applyModuleQuery, query);
     const admitted = admit("Module", body);
     checkPathName(name, admitted.manifest.module, "/module");
     if (preview !== "true") refuseHiddenFiles(admitted.manifest);
     const storesNothing = dryRun === "true" || preview === "true";
-    const answer = await applyModule(fleet, admitted, { dryRun: storesNothing });
+    const answer = await applyModule(fleet, admitted, { ...ownership, dryRun: storesNothing });
     if (answer.before === undefined || !isReadOnly(caller)) return answer;
     return { ...answer, before: hidePrivateFiles(answer.before, admitted.manifest) };
   });

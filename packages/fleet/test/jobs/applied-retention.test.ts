@@ -98,7 +98,7 @@ it("a month with a daily apply and prune repeats no Job and sends no alert", asy
       const manifest = { kind: "CronJob", name, schedule, jobTemplate: { image: IMAGE } } as const;
       await mesh.applyCronJob("default", manifest, { owner: "git" });
     }
-    expect((await mesh.pruneCronJobs("default", { owner: "git", keep })).pruned).toEqual([]);
+    expect((await mesh.prune("default", { owner: "git", keep })).pruned).toEqual([]);
     await settle();
     for (const ms of [0, 12 * HOUR, 12 * HOUR]) {
       await skip(ms);

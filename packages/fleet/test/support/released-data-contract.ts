@@ -262,7 +262,7 @@ export function releasedDataContract(
 
     it("keeps a CronJob's owner, and an applied Job beyond the retention", async () => {
       const { mesh, clock, advance, jobOf } = await open();
-      const { pruned } = await mesh.pruneCronJobs("team", { owner: "ops", keep: [] });
+      const { pruned } = await mesh.prune("team", { owner: "ops", keep: [] });
       expect(pruned).toEqual(["owned"]);
       for (const { schedule } of await mesh.cronJobs("default")) {
         await mesh.deleteCronJob("default", schedule.spec.name);
@@ -273,6 +273,16 @@ export function releasedDataContract(
       expect((await jobOf("applied")).status).toBe("succeeded");
     });
   }
+
+  it("keeps a suspension whose author is unknown through any applies", async () => {
+    const { mesh } = await open();
+    const { schedule, jobTemplate } = await mesh.cronJob("default", "suspended");
+    for (const suspended of [true, undefined]) {
+      const manifest = { kind: "CronJob", ...schedule.spec, suspended, jobTemplate } as const;
+      await mesh.applyCronJob("default", manifest);
+    }
+    expect((await mesh.cronJob("default", "suspended")).schedule.spec.suspended).toBe(true);
+  });
 
   it("completes a cancellation and a deletion", async () => {
     const { host, jobOf } = await open();

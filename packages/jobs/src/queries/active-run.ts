@@ -28,3 +28,12 @@ export function activeRun(
     ...(occurrenceAt === undefined ? {} : { occurrenceAt }),
   };
 }
+
+/**
+ * Whether the Job waits for the start of an attempt: for its turn, a worker or a retry, or on a
+ * node that has not reported the start. A snoozed attempt has started.
+ */
+export function awaitsAttempt(state: JobState<JobPolicy>): boolean {
+  const { startedAt, snoozedAt } = currentTask(state);
+  return state.job.status === "pending" && startedAt === undefined && snoozedAt === undefined;
+}

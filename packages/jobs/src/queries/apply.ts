@@ -10,18 +10,21 @@ export type JobApplication = "create" | "unchanged" | "replace" | "active" | "en
 /**
  * Compares the desired Job with the existing Job of that name, if there is one. `isSame` says
  * whether both have the same content. An ended Job with different content is replaced only with
- * `replace`.
+ * `replace`. One that `isWaiting` for an attempt is replaced if the manifest `hasOwner`.
  *
  * @example
  * decideApplication({ status: "succeeded", isSame: false }, { replace: true }); // "replace"
  */
 export function decideApplication(
-  known: { readonly status: JobStatus; readonly isSame: boolean } | undefined,
-  options: { readonly replace: boolean },
+  known:
+    | { readonly status: JobStatus; readonly isSame: boolean; readonly isWaiting?: boolean }
+    | undefined,
+  options: { readonly replace: boolean; readonly hasOwner?: boolean },
 ): JobApplication {
   checkObject(options, "options");
   if (known === undefined) return "create";
   if (checkObject(known, "known").isSame) return "unchanged";
-  if (!isTerminalJob(known.status)) return "active";
+  if (!isTerminalJob(known.status))
+    return known.isWaiting && options.hasOwner ? "replace" : "active";
   return options.replace ? "replace" : "ended";
 }

@@ -57,7 +57,7 @@ export interface BackfillQuery extends ScheduleScope {
 export interface ScheduleCalls {
   /**
    * Creates or updates a schedule, idempotently. With a `transaction`, the change takes effect
-   * when that transaction commits. A suspended schedule stays so, unless `suspended` is false.
+   * when that transaction commits. After `suspend`, it stays suspended unless `suspended` is false.
    */
   apply<D = never>(
     cronJob: CronJobInput | ScheduleByDefinition<D>,
@@ -111,7 +111,10 @@ export interface ScheduleCalls {
    */
   suspendAll(options?: SuspendAll): Promise<void>;
   resumeAll(): Promise<void>;
-  /** Removes a schedule. Existing runs continue. With a `transaction`, only if that commits. */
+  /**
+   * Removes a schedule, and cancels its runs that wait for their turn, a worker or a retry. With a
+   * `transaction`, only if that commits.
+   */
   remove(
     schedule: string,
     options?: ScheduleScope & { readonly transaction?: unknown },

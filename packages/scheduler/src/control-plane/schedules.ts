@@ -17,7 +17,12 @@ import {
 } from "../schedules/edit.ts";
 import { trigger } from "../schedules/manual-runs.ts";
 import { applyOwned, pruneOwned } from "../schedules/owners.ts";
-import { previewSchedule, type SchedulePreview } from "../schedules/preview.ts";
+import {
+  previewRemoval,
+  previewSchedule,
+  type RemovalPreview,
+  type SchedulePreview,
+} from "../schedules/preview.ts";
 import { scheduleDecider } from "../schedules/tick.ts";
 import type { ListedRun, RunFilter, ScheduleFilter } from "../stores/listing.ts";
 import type { NameSearch, StoredJob } from "./jobs.ts";
@@ -52,8 +57,10 @@ export interface ScheduleOperations {
   resume(key: ScheduleKey, catchUp: boolean): Promise<Interval | undefined>;
   /** Creates a run now, which starts in its turn, and returns its id. */
   trigger(key: ScheduleKey, triggerId: string): Promise<string>;
-  /** Removes a schedule; its runs continue. */
+  /** Removes a schedule, and cancels its runs that wait for an attempt. */
   remove(key: ScheduleKey): Promise<void>;
+  /** What a removal would do to a schedule's runs. Stores nothing. */
+  previewRemoval(key: ScheduleKey): Promise<RemovalPreview<StoredJob>>;
   /** After a restore, skips every occurrence up to now. Returns the number of schedules. */
   skipToNow(): Promise<number>;
   /** Returns a function that evaluates due schedules and returns when to call it again. */
@@ -111,6 +118,7 @@ export function scheduleOperations(runtime: Runtime, sql: ControlPlaneSql): Sche
     resume: (key, catchUp) => resume(runtime, key, catchUp),
     trigger: (key, triggerId) => trigger(runtime, key, triggerId),
     remove: (key) => removeSchedule(runtime, key),
+    previewRemoval: (key) => previewRemoval(runtime, key),
     skipToNow: () => restoreSchedules(runtime),
     ticker: () => scheduleDecider(runtime),
     list: (filter) => store.listSchedules(filter),

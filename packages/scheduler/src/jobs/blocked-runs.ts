@@ -91,9 +91,11 @@ export function takeTurns(
   const { startIds, waitsFor } = decideTurns(concurrencyPolicy, { active, waiting });
   const starts = new Set(startIds);
   const ids = [...active.map(({ id }) => id), ...startIds];
-  // `Allow` ignores the other active runs, but an edit may set another policy.
+  // `Allow` ignores the other active runs, but an edit may set another policy. A removed schedule
+  // keeps them all, to cancel those that wait.
+  const keepsAll = concurrencyPolicy !== "Allow" || record.deletedAt !== undefined;
   const isKept = (id: string, i: number): boolean =>
-    concurrencyPolicy !== "Allow" || id === waitsFor || i >= ids.length - KEPT_RUNS;
+    keepsAll || id === waitsFor || i >= ids.length - KEPT_RUNS;
   const hasUnseen = waitsFor === undefined && hasMoreBlocked(facts);
   const recheckMs = ended.length > 0 ? CHILDREN_RECHECK_MS : RECHECK_MS;
   return {
@@ -145,25 +147,11 @@ export async function unblockDuringPause(
     takeTurns(stateOf(facts.record), facts, { now: store.now() });
   for (const uid of uids) {
     const [schedule] = await store.listSchedules({ uid, limit: 1 });
-    if (schedule !== undefined) {
-      await store.editSchedule(schedule, (facts) => ({
-        answer: undefined,
-        change: facts?.runs.some(isBlocked) ? changeOf(facts) : undefined,
-      }));
-      continue;
-    }
-    // The schedule was removed, and only `editSchedules` can edit a removed one. The empty owner
-    // matches no schedule, so only the named one is loaded.
-    for (const { namespace, name } of await store.listSchedules({
-      uid,
-      isRemoved: true,
-      limit: 1,
-    })) {
-      await store.editSchedules({ namespace, owner: "", names: [name] }, (stored) => ({
-        answer: undefined,
-        changes: stored.filter(({ record }) => record.uid === uid).map(changeOf),
-      }));
-    }
+    if (schedule === undefined) continue;
+    await store.editSchedule(schedule, (facts) => ({
+      answer: undefined,
+      change: facts?.runs.some(isBlocked) ? changeOf(facts) : undefined,
+    }));
   }
 }
 

@@ -6,7 +6,7 @@ import {
   type TaskEnding,
   type TransitionEvent,
 } from "@mesh/jobs";
-import { type Refusals, withoutCancellation } from "@mesh/jobs/internal";
+import { awaitsAttempt, type Refusals, withoutCancellation } from "@mesh/jobs/internal";
 import { groupBy } from "../model/collections.ts";
 import { jobEvents, withError } from "../model/events.ts";
 import { factsOf, isChild, readJob, taskAt, type WorkState } from "../model/job-state.ts";
@@ -14,6 +14,7 @@ import { isBlocked, isFinished, isLeased, isReserved } from "../model/phase.ts";
 import { sleep } from "../model/real-timers.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 import { byKeyText, keyText } from "../model/records.ts";
+import { cancelsRunsAt, REMOVED_SCHEDULE } from "../model/schedule.ts";
 import { keepingPlace } from "../model/waits.ts";
 import {
   type Advance,
@@ -76,6 +77,7 @@ export async function sendEvents(
   while (left.length > 0) {
     const byJob = groupBy(left, ({ pending }) => keyText(pending.record));
     let jobs = Array.from(byJob.values(), (items) => advance(items, retention));
+    if (jobs.some(retriesRun)) jobs = await withoutRetriesOfRemoved(runtime, jobs);
     if (jobs.some(needsArchive)) jobs = await Promise.all(jobs.map((job) => archive(store, job)));
     if (jobs.some(({ write }) => failsForGood(write))) jobs = await withHooks(runtime, jobs);
     const writes = jobs.map(({ write }) => write).filter((write) => write !== undefined);
@@ -101,7 +103,7 @@ export async function sendEvents(
     const at = store.now();
     for (const job of jobs) {
       if (job.write && written?.has(keyText(job.write.before)) === false)
-        conflicts.push(...job.items);
+        conflicts.push(...job.items.filter(({ isImplied }) => !isImplied));
       else publish(runtime, job, results, at);
     }
     const ofSchedules = writes
@@ -165,6 +167,8 @@ export function prepareEvent(
 interface Item {
   readonly pending: PendingEvent;
   readonly index: number;
+  /** It follows from the event at that position, so it is decided again after a conflict. */
+  readonly isImplied?: boolean;
 }
 
 /** The events of one Job, their transitions, and the one write for all of them. */
@@ -186,6 +190,36 @@ function advance(items: readonly Item[], retention: Retention): Advanced {
     items.find(({ pending }) => pending.refusals)?.pending.refusals,
   );
   return { items, steps, write: withResult(refused, returned?.pending.result) };
+}
+
+/** Whether the write leaves a schedule's run waiting for a retry. */
+function retriesRun({ items, steps, write }: Advanced): boolean {
+  if (write?.before.scheduleUid === undefined) return false;
+  const state = steps.findLast((step) => step.state)?.state;
+  const endsAttempt = items.some(({ pending }) => pending.event.type === "taskReported");
+  return endsAttempt && state !== undefined && awaitsAttempt(state);
+}
+
+/** Cancels, in the same write, each run that would be retried after its schedule's removal. */
+async function withoutRetriesOfRemoved(
+  runtime: Runtime,
+  jobs: readonly Advanced[],
+): Promise<Advanced[]> {
+  const { store, retention } = runtime;
+  const at = store.now();
+  const removed = new Set<string | undefined>();
+  for (const uid of new Set(jobs.filter(retriesRun).map((job) => job.write?.before.scheduleUid))) {
+    const [schedule] = await store.listSchedules({ uid, isRemoved: true, limit: 1 });
+    if (schedule !== undefined && cancelsRunsAt(schedule, runtime) <= at) removed.add(uid);
+  }
+  const event = { type: "cancelRequested", at, message: REMOVED_SCHEDULE } as const;
+  return jobs.map((job) => {
+    if (!retriesRun(job) || !removed.has(job.write?.before.scheduleUid)) return job;
+    const { pending, index } = job.items.at(-1) as Item;
+    const { record, state } = pending;
+    const cancellation = { pending: { record, state, event }, index, isImplied: true };
+    return advance([...job.items, cancellation], retention);
+  });
 }
 
 /** Adds the Job that calls `onFailed` to each write that needs it. */

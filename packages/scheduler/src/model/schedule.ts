@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { parseScheduleState, type ScheduleState } from "@mesh/concurrency";
+import { DEPLOY_MS } from "@mesh/concurrency/internal";
 import { type Instant, isLabel } from "@mesh/input";
 import type { WorkSpec } from "./job-state.ts";
 import type { JobKey, ScheduleFacts, ScheduleKey, ScheduleRecord } from "./records.ts";
@@ -52,6 +53,21 @@ export type JobTemplate = Omit<WorkSpec, "name">;
 
 export function stateOf(record: Pick<ScheduleRecord, "state">): ScheduleState {
   return parseScheduleState(JSON.parse(record.state));
+}
+
+/** The message of a run that the removal of its schedule has cancelled. */
+export const REMOVED_SCHEDULE = "its schedule was removed";
+
+/**
+ * From when a schedule's waiting runs are cancelled: from its removal, and never if it has none.
+ * A removal by `sync` may come from an old replica during a deploy, so it first has time to be
+ * undone. It alone has both an owner and a runtime with definitions, which a control plane lacks.
+ */
+export function cancelsRunsAt(
+  { deletedAt = Infinity, owner }: ScheduleRecord,
+  { definitions }: { readonly definitions?: object | undefined },
+): Instant {
+  return owner !== undefined && definitions !== undefined ? deletedAt + DEPLOY_MS : deletedAt;
 }
 
 /** The keys of the runs that a schedule lists. */

@@ -24,7 +24,6 @@ import { rangeError } from "../model/errors.ts";
 import { passedOverEvent } from "../model/events.ts";
 import { DEFAULT_INPUT_BYTES, encodeInput } from "../model/input.ts";
 import type { WorkSpec } from "../model/job-state.ts";
-import { isBlocked } from "../model/phase.ts";
 import type {
   LedgerRecord,
   Pause,
@@ -46,6 +45,8 @@ import type { Runtime } from "../runtime/context.ts";
 import { storablePolicy } from "../validation/durations.ts";
 import { checkCronJob, checkSize } from "../validation/input.ts";
 import { instantOf, optionalInstantOf } from "../validation/instants.ts";
+import { spanOf } from "./preview.ts";
+import { cancelWaitingRuns, removalOf } from "./removal.ts";
 
 /** A schedule and what each of its runs does: the fields of a CronJob manifest. */
 export interface CronJob extends ScheduleSpec {
@@ -205,7 +206,9 @@ export function planEdit(
   const { deletedAt: removedAt = now } = record;
   const absence = skipAbsence(known, { removedAt, now, zones });
   const edit = updateSchedule(absence.schedule, spec, { now, zones });
-  const { warnings, passedOver = absence.passedOver } = edit;
+  const { warnings } = edit;
+  // A schedule that was removed while suspended can pass over both periods at once.
+  const passedOver = spanOf([edit.passedOver ?? [], absence.passedOver ?? []].flat(), true);
   const after = edit.schedule.spec;
   const isSame =
     edit.schedule.generation === known.generation && record.template === template && hasSameNames;
@@ -332,31 +335,22 @@ function readable(record: ScheduleRecord): ScheduleState | undefined {
   }
 }
 
-/** Its runs continue. It is deleted when its ledger expires. */
-export function removeSchedule(
+/** With a `transaction`, its waiting runs are cancelled by the decision that follows the commit. */
+export async function removeSchedule(
   runtime: Runtime,
   key: ScheduleKey,
   transaction?: unknown,
 ): Promise<void> {
-  return editSchedule(
+  const removed = await editSchedule(
     runtime,
     key,
-    (facts) => ({
-      answer: undefined,
-      change: { record: { ...removalOf(runtime, facts), owner: undefined } },
-    }),
+    (facts) => {
+      const record = { ...removalOf(runtime, facts), owner: undefined };
+      return { answer: record, change: { record } };
+    },
     transaction,
   );
-}
-
-export function removalOf(
-  { store, keep }: Runtime,
-  { record, runs }: ScheduleFacts,
-): ScheduleRecord {
-  const now = store.now();
-  // Only blocked runs need a decision before the ledger expires.
-  const wakeAt = runs.some(isBlocked) ? now : now + keep.ledgerMs;
-  return { ...record, deletedAt: now, wakeAt, waitsForRun: false };
+  if (transaction === undefined) await cancelWaitingRuns(runtime, removed);
 }
 
 /** The options of `suspendAll`. */

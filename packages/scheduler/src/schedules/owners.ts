@@ -6,7 +6,8 @@ import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/rec
 import { scheduleLabel } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { CronJobInput, Edited, PlannedEdit, PreparedSchedule } from "./edit.ts";
-import { emitPassedOver, planEdit, prepareSchedule, removalOf, warningsOf } from "./edit.ts";
+import { emitPassedOver, planEdit, prepareSchedule, warningsOf } from "./edit.ts";
+import { cancelWaitingRuns, removalOf } from "./removal.ts";
 
 /** Applies one schedule as `sync` does, and removes none. A restored one counts as created. */
 export async function applyOwned(
@@ -37,16 +38,17 @@ export async function applyOwned(
 }
 
 /** Removes the owner's schedules that `keep` lacks, as `sync` does. Returns their names. */
-export function pruneOwned(
+export async function pruneOwned(
   runtime: Runtime,
   namespace: string,
   { owner, keep }: { readonly owner: string; readonly keep: readonly string[] },
 ): Promise<readonly string[]> {
-  return runtime.store.editSchedules({ namespace, owner, names: [] }, (stored) => {
-    const removals = planRemovals(runtime, stored, new Set(keep));
-    const answer = removals.map(({ record }) => record.name).sort();
-    return { answer, changes: removals };
+  const removals = await runtime.store.editSchedules({ namespace, owner, names: [] }, (stored) => {
+    const changes = planRemovals(runtime, stored, new Set(keep));
+    return { answer: changes, changes };
   });
+  for (const { record } of removals) await cancelWaitingRuns(runtime, record);
+  return removals.map(({ record }) => record.name).sort();
 }
 
 /** The last holder of each name, which may be a removed schedule. */

@@ -1,16 +1,18 @@
 // What a schedule does next, found by making its decisions without storing them.
 
 import type { Interval, Outcome } from "@mesh/concurrency";
-import { isBlocked } from "../model/phase.ts";
+import { isActive, isBlocked } from "../model/phase.ts";
 import {
   BLOCKED_RUNS,
   type JobRecord,
   type ScheduleChange,
+  type ScheduleKey,
   type ScheduleRecord,
 } from "../model/records.ts";
 import { runKeysOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideFacts } from "./decide.ts";
+import { isWaitingRun } from "./removal.ts";
 
 /** What becomes of the occurrences that are due now. */
 export interface SchedulePreview {
@@ -68,6 +70,25 @@ export async function previewSchedule(
   }
 }
 
+/** How many runs the removal of a schedule cancels, and those that continue. */
+export interface RemovalPreview<Run = JobRecord> {
+  readonly cancelledCount: number;
+  readonly continuing: readonly Run[];
+}
+
+export async function previewRemoval(
+  { store }: Runtime,
+  key: ScheduleKey,
+): Promise<RemovalPreview> {
+  // Only an edit gets all active runs of a schedule that allows any number.
+  const facts = await store.editSchedule(key, (answer) => ({ answer }));
+  if (facts === undefined) return { cancelledCount: 0, continuing: [] };
+  const active = facts.runs.filter(isActive);
+  const blocked = await store.blockedRuns([facts.record], Number.MAX_SAFE_INTEGER);
+  const continuing = active.filter((run) => !isWaitingRun(run));
+  return { cancelledCount: active.length - continuing.length + blocked.length, continuing };
+}
+
 /** The runs that a store loads for a decision: the active ones, and the first blocked ones. */
 const asLoaded = (runs: readonly JobRecord[]): readonly JobRecord[] => [
   ...runs.filter((run) => !isBlocked(run)),
@@ -85,12 +106,14 @@ function runsAfter(
     .filter((run) => kept.has(run.id) || isBlocked(run));
 }
 
-function spanOf(outcomes: readonly Outcome[], isWhole: boolean): Interval | undefined {
+/** The interval that covers all of these. Its count is exact only if the list `isWhole`. */
+export function spanOf(
+  outcomes: readonly (Outcome | Interval)[],
+  isWhole: boolean,
+): Interval | undefined {
   if (outcomes.length === 0) return undefined;
   const spans = outcomes.map((one) =>
-    one.outcome === "create"
-      ? { firstAt: one.at, lastAt: one.at, count: 1, countIsExact: true }
-      : one,
+    "at" in one ? { firstAt: one.at, lastAt: one.at, count: 1, countIsExact: true } : one,
   );
   return {
     firstAt: Math.min(...spans.map(({ firstAt }) => firstAt)),

@@ -1,14 +1,13 @@
 import type { Instant } from "@mesh/input";
-import { takeTurns } from "../jobs/blocked-runs.ts";
 import { applyLimitsOfDecided } from "../jobs/history-limits.ts";
 import { shareKeepDays } from "../jobs/keep-days.ts";
 import { decisionEvents, type SchedulerEvent } from "../model/events.ts";
-import { isBlocked } from "../model/phase.ts";
 import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/records.ts";
-import { scheduleFields, scheduleLabel, stateOf } from "../model/schedule.ts";
+import { scheduleFields, scheduleLabel } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideFacts } from "./decide.ts";
 import { blockingOverrun, describeOverrun } from "./overrun.ts";
+import { cancelWaitingRuns, decideRemoved } from "./removal.ts";
 
 /** The most schedules that one transaction decides, and after how many runs it decides no more. */
 const PAGE = 200;
@@ -51,6 +50,9 @@ export function scheduleDecider(runtime: Runtime): () => Promise<Instant | undef
     if (count > 0) {
       for (const event of events) emit(event);
       await applyLimitsOfDecided(runtime, changes);
+      for (const { record } of changes) {
+        if (record.deletedAt !== undefined) await cancelWaitingRuns(runtime, record);
+      }
     }
     const isTaken = count === 0 && nextAt !== undefined && nextAt <= store.now();
     takenMs = isTaken ? Math.min(2 * takenMs || TAKEN_MS.first, TAKEN_MS.last) : 0;
@@ -67,9 +69,7 @@ function decideOne(
   const now = runtime.store.now();
   const { record } = facts;
   try {
-    if (record.deletedAt !== undefined) {
-      return decideRemoved(facts, { now, expiresAt: record.deletedAt + runtime.keep.ledgerMs });
-    }
+    if (record.deletedAt !== undefined) return decideRemoved(runtime, facts);
     const decided = decideFacts(runtime, facts, now);
     const { decision, change, events: ofRuns, aheadUntil } = decided;
     const wasWaiting = record.waitsForRun && decision.wake.kind === "runEnd";
@@ -117,19 +117,6 @@ function watchOverrun(
   const message = `${scheduleLabel(record)}: ${describeOverrun(overrun)}`;
   events.push({ type: "schedule.blocked", at, ...subject, message });
   return record;
-}
-
-/** A removed schedule still unblocks its runs, and is deleted when its ledger expires. */
-function decideRemoved(
-  facts: ScheduleFacts,
-  { now, expiresAt }: { readonly now: Instant; readonly expiresAt: Instant },
-): ScheduleChange {
-  if (!facts.runs.some(isBlocked)) {
-    const next = { ...facts.record, wakeAt: expiresAt, waitsForRun: false, blockedBy: undefined };
-    return { record: next, isRemoved: expiresAt <= now };
-  }
-  const { record, writes, recheckAt } = takeTurns(stateOf(facts.record), facts, { now });
-  return { record: { ...record, wakeAt: recheckAt, waitsForRun: true }, writes };
 }
 
 function clockEvent(record: ScheduleRecord, at: Instant, until: Instant): SchedulerEvent {

@@ -120,11 +120,11 @@ export function historyContract(name: string, storeAt: StoreAt): void {
     });
 
     it("holds for runs that end after their schedule was removed", async () => {
-      const { scheduler, apply, runAt, kept } = setUp(storeAt);
-      await apply({ successfulJobsHistoryLimit: 1 });
+      const { scheduler, each, runAt, kept } = setUp(storeAt);
+      await scheduler.sync([{ ...each, successfulJobsHistoryLimit: 1 }], { owner: "app" });
       await scheduler.pauseWork("a");
       await runAt(3);
-      await scheduler.remove("s");
+      await scheduler.sync([], { owner: "app" });
       await scheduler.resumeWork("a");
       await runAt(4);
       expect(await kept("succeeded")).toEqual([3]);

@@ -20,6 +20,7 @@ export function turnsContract(name: string, storeAt: StoreAt): void {
   describe(`backfills and retries beside other runs on ${name}`, () => repairs(storeAt));
   describe(`edits of a schedule on ${name}`, () => edits(storeAt));
   describe(`a backfill on ${name}`, () => backfills(storeAt));
+  describe(`the runs of a removed schedule on ${name}`, () => removals(storeAt));
 }
 
 /** A scheduler for a schedule `s`. After `hold`, a run works until `releaseAll` is called. */
@@ -51,6 +52,10 @@ function worldOf(storeAt: StoreAt) {
       tree: ({ children, scheduledAt }: HandlerContext) =>
         children("parts", [{ work: "part", input: timeOf(scheduledAt) }, { work: "fail" }]),
       part: ({ input }: HandlerContext<string>) => work(input),
+      async flaky({ scheduledAt }: HandlerContext) {
+        await work(timeOf(scheduledAt));
+        throw new Error("out of order");
+      },
       async fail() {
         await waitUntil(() => counts.active > 0 || gates.size === 0);
         throw new Error("out of order");
@@ -416,5 +421,79 @@ function backfills(storeAt: StoreAt): void {
     await apply({ schedule: "0 2 * * *" });
     expect(await scheduler.backfill("s", span)).toMatchObject({ length: 0, leftOut: { count: 3 } });
     expect(started).toHaveLength(3);
+  });
+}
+
+function removals(storeAt: StoreAt): void {
+  const OWNER = { owner: "service" };
+  const backoff = { kind: "Constant", delaySeconds: 1200 } as const;
+  const FLAKY = { schedule: "5 9 * * *", jobTemplate: { work: "flaky", backoffLimit: 1, backoff } };
+  const FIRST = "s-202703010905";
+
+  it("`remove` cancels those that wait for their turn, and lets the active one finish", async () => {
+    const { scheduler, apply, pass, hold, hasStarted, releaseAll, started } = worldOf(storeAt);
+    await apply();
+    hold("03-01T09:05");
+    pass(151 * MINUTE);
+    const running = scheduler.runDue();
+    await hasStarted("03-01T09:05");
+    await scheduler.remove("s");
+    releaseAll();
+    await running;
+    expect(started).toHaveLength(1);
+    expect(await scheduler.job(FIRST)).toMatchObject({ status: "succeeded" });
+    expect(await scheduler.job("s-202703011130")).toMatchObject({ status: "cancelled" });
+  });
+
+  it.each(["before", "after"])("none is retried that fails %s `remove`", async (when) => {
+    const { scheduler, apply, pass, hold, hasStarted, releaseAll, runAfter, started } =
+      worldOf(storeAt);
+    await apply(FLAKY);
+    if (when === "after") hold("03-01T09:05");
+    pass(5 * MINUTE);
+    const running = scheduler.runDue();
+    await (when === "after" ? hasStarted("03-01T09:05") : running);
+    await scheduler.remove("s");
+    releaseAll();
+    await running;
+    expect(await scheduler.job(FIRST)).toMatchObject({ status: "cancelled" });
+    await runAfter(60 * MINUTE);
+    expect(started).toHaveLength(1);
+  });
+
+  it("one that waits inside its handler has started, and continues", async () => {
+    const { scheduler, apply, runAfter } = worldOf(storeAt);
+    await apply({ jobTemplate: { work: "waits" } });
+    await runAfter(5 * MINUTE);
+    await scheduler.remove("s");
+    await runAfter(60 * MINUTE);
+    await scheduler.send(FIRST, "go", 1);
+    await runAfter(MINUTE);
+    expect(await scheduler.job(FIRST)).toMatchObject({ status: "succeeded" });
+  });
+
+  it.each([
+    [14, 2, "failed"],
+    [16, 1, "cancelled"],
+  ])(
+    "after `sync` has removed it for %i minutes, a run has %i attempts",
+    async (minutes, attempts, status) => {
+      const { scheduler, specOf, runAfter, started } = worldOf(storeAt);
+      await scheduler.sync([specOf(FLAKY)], OWNER);
+      await runAfter(5 * MINUTE);
+      await scheduler.sync([], OWNER);
+      await runAfter(0);
+      await runAfter(minutes * MINUTE);
+      await scheduler.sync([specOf(FLAKY)], OWNER);
+      await runAfter(30 * MINUTE);
+      expect([started.length, (await scheduler.job(FIRST))?.status]).toEqual([attempts, status]);
+    },
+  );
+
+  it("`sync` resumes a schedule when its list no longer says `suspended`", async () => {
+    const { scheduler, specOf, runAfter, started } = worldOf(storeAt);
+    for (const fields of [{ suspended: true }, {}]) await scheduler.sync([specOf(fields)], OWNER);
+    await runAfter(5 * MINUTE);
+    expect(started).toHaveLength(1);
   });
 }

@@ -206,9 +206,9 @@ export function virtualClockContract(name: string, make: MakeStore): void {
       expect(await batches()).toEqual([ids]);
     });
 
-    it.each(["suspend", "remove"] as const)("continues after %s", async (call) => {
+    it("continues after suspend", async () => {
       const { service, batches, oneByOne } = await backfilled({});
-      await service[call]("hourly");
+      await service.suspend("hourly");
       expect(await batches()).toEqual(oneByOne);
     });
 
@@ -218,11 +218,11 @@ export function virtualClockContract(name: string, make: MakeStore): void {
       expect(await batches()).toEqual(oneByOne);
     });
 
-    it("continues after remove while all schedules are suspended", async () => {
-      const { service, batches, oneByOne } = await backfilled({});
+    it("ends with remove, also while all schedules are suspended", async () => {
+      const { service, batches } = await backfilled({});
       await service.suspendAll();
       await service.remove("hourly");
-      expect(await batches()).toEqual(oneByOne);
+      expect(await batches()).toEqual([]);
     });
 
     it.each(["Skip", "Supersede"])(

@@ -1,9 +1,9 @@
 import { compareManifests, type JobManifest, type Manifest } from "@mesh/declaration";
-import type { ApplyAnswer, CronJobView } from "@mesh/protocol";
+import type { ApplyAnswer, Deletion } from "@mesh/protocol";
 import { isApiError } from "@mesh/protocol";
 import type { Command } from "commander";
 import { describeChanges, valueLines } from "../../describe/changes.ts";
-import { activeRunLines } from "../../describe/effects.ts";
+import { deletionLines } from "../../describe/effects.ts";
 import { badInput, CommandError } from "../../errors/command-error.ts";
 import { frameLines, refused } from "../../errors/report.ts";
 import { nameOfJob } from "../../follow/job.ts";
@@ -25,12 +25,13 @@ import { contextOf } from "../../runtime/command-context.ts";
 import type { Surroundings } from "../../runtime/surroundings.ts";
 import {
   checkOwnerOptions,
-  cronJobNames,
+  deletionData,
+  NOTHING_APPLIED,
   NOTHING_PRUNED,
-  noteUnreadFolders,
   type OwnerOptions,
   ownerOption,
   previewPrune,
+  pruneOptions,
 } from "./prune.ts";
 
 interface ApplyOptions extends GivenFiles, OwnerOptions {
@@ -50,11 +51,11 @@ function addApply(program: Command, surroundings: Surroundings): void {
     .description("Create or update Jobs, CronJobs and modules from manifests")
     .argument("[file...]", "additional files, for example from *.yaml")
     .option(...fileOption)
-    .option(...recursiveOption)
+    .addOption(recursiveOption())
     .option("--dry-run", "preview the changes without applying them", false)
     .option("--replace", "replace a finished Job with the same name and a different spec", false)
     .option(...ownerOption)
-    .option("--prune", "delete the owner's CronJobs in the namespace that the files lack", false)
+    .option("--prune", "delete what the owner applied in the namespace, and the files lack", false)
     .addHelpText("after", "\nA file may hold several documents (---): Module, Job, CronJob.")
     .addHelpText(
       "after",
@@ -70,10 +71,10 @@ function addApply(program: Command, surroundings: Surroundings): void {
       const files = filesOf("apply", options, more);
       const read = await readGoodManifests(files, surroundings, options);
       checkOwnerOptions(options, read);
-      await noteUnreadFolders(context, files, options);
       const given = await resolveNames(context, read);
       // The preview refuses an old server and another owner's CronJob before anything changes.
       const previewed = await previewPrune(context, given, options);
+      if (options.prune) await checkJobs(context, given, options);
       const changed: Manifest[] = [];
       const steps = given.map(({ manifest }): Step => {
         const run = async () => {
@@ -103,11 +104,11 @@ function addCreate(program: Command, surroundings: Surroundings): void {
     .description("Create Jobs and CronJobs; fail if the name is in use")
     .argument("[file...]", "additional files, for example from *.yaml")
     .option(...fileOption)
-    .option(...recursiveOption)
+    .addOption(recursiveOption())
     .addHelpText("after", examples("mesh create -f import.yaml"))
     .action(async (more: string[], options: GivenFiles, command: Command) => {
       const context = contextOf(command, surroundings);
-      const read = await readGoodManifests(filesOf("create", options, more), surroundings, options);
+      const read = await readGoodManifests(filesOf("create", options, more), surroundings);
       const manifests = (await resolveNames(context, read)).map(({ manifest }) => manifest);
       const steps = manifests.map((manifest): Step => {
         if (manifest.kind === "Module") {
@@ -138,43 +139,48 @@ async function applyOne(
   { replace, dryRun, owner }: ApplyOptions,
 ): Promise<ApplyAnswer> {
   const { client, namespace } = context;
-  const options = { dryRun: dryRun || undefined };
+  const options = { dryRun: dryRun || undefined, owner };
   switch (manifest.kind) {
     case "Module":
-      return client.applyModule(manifest, options);
+      return client.applyModule(manifest, { ...options, ...(owner && { namespace }) });
     case "Job":
       return client
         .applyJob(namespace, manifest, { ...options, replace: replace || undefined })
         .catch((error: unknown) => rejectJob(context, manifest, error));
     case "CronJob":
-      return client.applyCronJob(namespace, manifest, { ...options, owner });
+      return client.applyCronJob(namespace, manifest, options);
+  }
+}
+
+/** Throws if a Job would be refused: without the prune, a renamed CronJob would then run twice. */
+async function checkJobs(
+  context: Context,
+  given: readonly GivenManifest[],
+  options: ApplyOptions,
+): Promise<void> {
+  for (const { manifest } of given.filter((one) => one.manifest.kind === "Job")) {
+    await applyOne(context, manifest, { ...options, dryRun: true }).catch((error: unknown) => {
+      context.surroundings.terminal.err(NOTHING_APPLIED);
+      throw error;
+    });
   }
 }
 
 async function pruneOthers(
   context: Context,
   given: readonly GivenManifest[],
-  previewed: readonly CronJobView[],
+  previewed: readonly Deletion[],
   { prune, owner, dryRun }: ApplyOptions,
 ): Promise<readonly StepResult[]> {
   const { client, namespace, paint } = context;
   if (!prune || owner === undefined) return [];
-  const keep = cronJobNames(given);
-  const views = new Map(previewed.map((view) => [view.schedule.spec.name, view]));
-  const pruned = dryRun
-    ? [...views.keys()]
-    : (await client.pruneCronJobs(namespace, { owner, keep })).pruned;
-  return pruned.map((name) => {
-    const activeRuns = views.get(name)?.active ?? [];
-    const effects = activeRuns.length > 0 && { effects: { activeRuns } };
-    const lines = activeRunLines(context, name, activeRuns).map((line) => `  ${line}`);
-    return {
-      data: { name: `cronjob/${name}`, outcome: "pruned", ...(dryRun && { dryRun }), ...effects },
-      lines: [
-        `cronjob/${name} ${paint(dryRun ? "would be pruned" : "pruned", "yellow")}`,
-        ...lines,
-      ],
-    };
+  const deletions = dryRun
+    ? previewed
+    : (await client.prune(namespace, pruneOptions(owner, given))).deletions;
+  return deletions.map((deletion) => {
+    const data = { ...deletionData(deletion), outcome: "pruned", ...(dryRun && { dryRun }) };
+    const title = `${data.name} ${paint(dryRun ? "would be pruned" : "pruned", "yellow")}`;
+    return { data, lines: [title, ...deletionLines(context, deletion).map((line) => `  ${line}`)] };
   });
 }
 

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { parseTargets } from "../../client/names.ts";
 import { pathText } from "../../describe/claim.ts";
-import { activeRunLines } from "../../describe/effects.ts";
+import { deletionLines } from "../../describe/effects.ts";
 import { badInput } from "../../errors/command-error.ts";
 import { isNotFound } from "../../errors/report.ts";
 import { resolveNames } from "../../import/resolve-names.ts";
@@ -35,11 +35,11 @@ export function addDeleteCommand(program: Command, surroundings: Surroundings): 
     .argument("[what]", "job | cronjob | module | claim")
     .argument("[name...]", "names")
     .option(...fileOption)
-    .option(...recursiveOption)
+    .addOption(recursiveOption())
     .option("--ignore-not-found", "succeed even if a resource does not exist", false)
     .addHelpText(
       "after",
-      "\nThe containers of a Job or module are stopped. A CronJob's active runs continue.",
+      "\nThe containers of a Job or module are stopped. A CronJob's waiting runs are cancelled.",
     )
     .addHelpText(
       "after",
@@ -83,7 +83,7 @@ async function deleteTargets(
 ): Promise<readonly (Target & { readonly context: Context })[]> {
   if (asked.file !== undefined) {
     const more = asked.what === undefined ? [] : [asked.what, ...asked.names];
-    const read = await readGoodManifests([...asked.file, ...more], context.surroundings, asked);
+    const read = await readGoodManifests([...asked.file, ...more], context.surroundings);
     return (await resolveNames(context, read)).map(({ manifest }) => {
       const [kind = "", name = ""] = manifestName(manifest).split("/");
       return { resource: parseResource(kind, deleted), name, context };
@@ -129,10 +129,9 @@ async function deleteOne(context: Context, { resource, name }: Target): Promise<
       await client.deleteJob(namespace, name);
       return [done, ...(await earlierJob(context, name))];
     case "cronjobs": {
-      // A CronJob that cannot be read must still be deletable.
-      const { active } = await client.cronJob(namespace, name).catch(() => ({ active: [] }));
-      await client.deleteCronJob(namespace, name);
-      return [done, ...activeRunLines(context, name, active).map((line) => `  ${line}`)];
+      const deletion = await client.deleteCronJob(namespace, name);
+      const lines = deletion ? deletionLines(context, deletion) : [];
+      return [done, ...lines.map((line) => `  ${line}`)];
     }
     case "modules":
       await client.deleteModule(name);

@@ -1,8 +1,9 @@
 import { compareManifests, type Manifest } from "@mesh/declaration";
 import { formatManifestYaml } from "@mesh/declaration/yaml";
-import { type ApplyAnswer, type CronJobView, isApiError } from "@mesh/protocol";
+import { awaitsAttempt, decideApplication } from "@mesh/jobs/internal";
+import { type ApplyAnswer, type Deletion, isApiError } from "@mesh/protocol";
 import type { Command } from "commander";
-import { activeRunLines, asApplied, effectLines, runOnceLines } from "../../describe/effects.ts";
+import { asApplied, deletionLines, effectLines, runOnceLines } from "../../describe/effects.ts";
 import {
   restartLines,
   type StaleService,
@@ -18,6 +19,7 @@ import {
   type GivenFiles,
   type GivenManifest,
   manifestName,
+  ownName,
   readGoodManifests,
   recursiveOption,
 } from "../../input/manifest-files.ts";
@@ -30,8 +32,9 @@ import { contextOf, show } from "../../runtime/command-context.ts";
 import type { Surroundings } from "../../runtime/surroundings.ts";
 import {
   checkOwnerOptions,
+  deletionData,
+  NOTHING_APPLIED,
   NOTHING_PRUNED,
-  noteUnreadFolders,
   type OwnerOptions,
   ownerOption,
   previewPrune,
@@ -44,34 +47,30 @@ export function addDiffCommand(program: Command, surroundings: Surroundings): vo
     .description("Compare manifests with the state on the server")
     .argument("[file...]", "additional files, for example from *.yaml")
     .option(...fileOption)
-    .option(...recursiveOption)
+    .addOption(recursiveOption())
     .option(...ownerOption)
-    .option("--prune", "also show the CronJobs that apply --prune would delete", false)
+    .option("--prune", "also show what apply --prune would delete", false)
     .addHelpText(
       "after",
       `
 Formatting and explicit default values are ignored.
 Exit code: 0 no differences, 1 differences found, 2 the comparison failed.`,
     )
-    .addHelpText("after", examples("mesh diff -f backup.yaml", "mesh diff -R -f schedules/"))
+    .addHelpText("after", examples("mesh diff -f backup.yaml", "mesh diff -f schedules/"))
     .action(async (more: string[], options: GivenFiles & OwnerOptions, command: Command) => {
       const context = contextOf(command, surroundings);
       const files = filesOf("diff", options, more);
       const read = await readGoodManifests(files, surroundings, options);
       checkOwnerOptions(options, read);
-      await noteUnreadFolders(context, files, options);
       const given = await resolveNames(context, read).catch(comparisonFailed);
       const pruned = await previewPrune(context, given, options).catch(comparisonFailed);
+      const removals: string[] = [];
+      for (const deletion of pruned) removals.push(...(await removalLines(context, deletion)));
       const compared: Compared[] = [];
       for (const one of given) compared.push(await compare(context, one, options));
       const data = [
         ...compared.map(dataOf),
-        ...pruned.map((view) => ({
-          name: manifestName(manifestOf(view)),
-          differs: true,
-          pruned: true,
-          ...(view.active.length > 0 && { effects: { activeRuns: view.active } }),
-        })),
+        ...pruned.map((deletion) => ({ ...deletionData(deletion), differs: true, pruned: true })),
       ];
       const different = compared.filter(({ before, manifest }) => differs(before, manifest));
       show(context, data, () => [
@@ -80,14 +79,15 @@ Exit code: 0 no differences, 1 differences found, 2 the comparison failed.`,
           ...diffLines(before, manifest).map((line) => paintDiff(line, context.paint)),
           ...notes.map((line) => context.paint(line, "yellow")),
         ]),
-        ...pruned.flatMap((view) => removalLines(context, view)),
+        ...removals,
       ]);
       // Standard output stays empty when nothing differs.
       for (const { manifest, notes } of compared.filter((one) => !different.includes(one)))
         for (const note of notes)
           surroundings.terminal.err(`note: ${manifestName(manifest)}: ${note}`);
-      if (options.prune && compared.some(({ isRefused }) => isRefused))
-        surroundings.terminal.err(NOTHING_PRUNED);
+      const refused = compared.flatMap((one) => (one.isRefused ? one.manifest.kind : []));
+      if (options.prune && refused.length > 0)
+        surroundings.terminal.err(refused.includes("Job") ? NOTHING_APPLIED : NOTHING_PRUNED);
       if (different.length + pruned.length > 0) throw new CommandError(somethingDiffers);
     });
 }
@@ -109,10 +109,17 @@ async function compare(
 ): Promise<Compared> {
   const { client, namespace } = context;
   const { manifest } = given;
-  const before = await storedOf(context, given);
+  const before = await storedOf(
+    context,
+    { kind: manifest.kind, name: ownName(manifest) },
+    manifest,
+  );
   const compared = { ...given, before };
   if (manifest.kind === "Job") {
-    const isRefused = before !== undefined && differs(before, manifest);
+    const isRefused =
+      before !== undefined &&
+      differs(before, manifest) &&
+      !(await isReplaced(context, manifest.name, owner));
     const note = "apply refuses a changed Job, unless it has finished and you add --replace";
     return { ...compared, isRefused, notes: isRefused ? [note] : [] };
   }
@@ -141,6 +148,17 @@ async function compare(
   }
 }
 
+/** Whether an apply without `--replace` replaces this Job with a different one. */
+async function isReplaced(
+  { client, namespace }: Context,
+  name: string,
+  owner: string | undefined,
+): Promise<boolean> {
+  const { state } = await client.job(namespace, name).catch(comparisonFailed);
+  const known = { status: state.job.status, isSame: false, isWaiting: awaitsAttempt(state) };
+  return decideApplication(known, { replace: false, hasOwner: owner !== undefined }) === "replace";
+}
+
 function dataOf({ before, manifest, notRestarted = [], answer }: Compared): object {
   const { effects, passedOver } = answer ?? {};
   return {
@@ -167,26 +185,27 @@ const differs = (before: Manifest | undefined, manifest: Manifest): boolean =>
 /** What the server holds under the name; any failure has an exit code of its own. */
 async function storedOf(
   { client, namespace }: Context,
-  { manifest }: GivenManifest,
+  { kind, name }: Pick<Deletion, "kind" | "name">,
+  given?: Manifest,
 ): Promise<Manifest | undefined> {
   try {
-    switch (manifest.kind) {
+    switch (kind) {
       case "Module": {
-        const stored = await client.module(manifest.module);
-        if (!stored.hasHiddenFiles) return stored.manifest;
+        const stored = await client.module(name);
+        if (!stored.hasHiddenFiles || given?.kind !== kind) return stored.manifest;
         // Only the server can tell which of the hidden files differ.
-        return (await client.applyModule(manifest, { preview: true })).before ?? manifest;
+        return (await client.applyModule(given, { preview: true })).before ?? given;
       }
-      case "Job": {
-        const { state } = await client.job(namespace, manifest.name);
-        return { kind: "Job", ...state.job.spec };
+      case "Job":
+        return { kind, ...(await client.job(namespace, name)).state.job.spec };
+      case "CronJob": {
+        const { schedule, jobTemplate } = await client.cronJob(namespace, name);
+        return { kind, ...schedule.spec, jobTemplate };
       }
-      case "CronJob":
-        return manifestOf(await client.cronJob(namespace, manifest.name));
     }
   } catch (error) {
     if (isNotFound(error)) return undefined;
-    return comparisonFailed(error, manifestName(manifest));
+    return comparisonFailed(error, `${kind.toLowerCase()}/${name}`);
   }
 }
 
@@ -195,20 +214,15 @@ function comparisonFailed(error: unknown, subject?: string): never {
   throw failure === undefined ? error : new CommandError({ ...failure, exitCode: 2 });
 }
 
-function manifestOf({ schedule, jobTemplate }: CronJobView): Manifest {
-  return { kind: "CronJob", ...schedule.spec, jobTemplate };
-}
-
-function removalLines(context: Context, view: CronJobView): readonly string[] {
+async function removalLines(context: Context, deletion: Deletion): Promise<readonly string[]> {
   const { paint } = context;
-  const manifest = manifestOf(view);
+  const manifest = await storedOf(context, deletion);
+  if (manifest === undefined) return [];
   return [
     paint(`--- ${manifestName(manifest)} on the server`, "bold"),
     paint("+++ /dev/null", "bold"),
     ...lineDiff(formatManifestYaml(manifest), "").map((line) => paintDiff(line, paint)),
-    ...activeRunLines(context, view.schedule.spec.name, view.active).map((line) =>
-      paint(line, "yellow"),
-    ),
+    ...deletionLines(context, deletion).map((line) => paint(line, "yellow")),
   ];
 }
 

@@ -1,8 +1,8 @@
+import type { Manifest } from "@mesh/declaration";
 import { quote } from "@mesh/input";
-import type { CronJobView } from "@mesh/protocol";
+import type { Deletion, PruneOptions } from "@mesh/protocol";
 import { badInput, cannot } from "../../errors/command-error.ts";
-import { type GivenManifest, type Looking, unreadFolders } from "../../input/manifest-files.ts";
-import { printable } from "../../output/paint.ts";
+import { type GivenManifest, ownName } from "../../input/manifest-files.ts";
 import type { Context } from "../../runtime/command-context.ts";
 
 /** The options that `apply` and `diff` share. */
@@ -13,10 +13,11 @@ export interface OwnerOptions {
 
 export const ownerOption = [
   "--owner <name>",
-  "who applies these CronJobs, such as the name of a repository",
+  "who applies these manifests, such as the name of a repository",
 ] as const;
 
 export const NOTHING_PRUNED = "note: nothing is pruned unless every manifest is applied";
+export const NOTHING_APPLIED = "note: with --prune, nothing is applied if a Job is refused";
 
 /** Throws for options that are incomplete, or that would prune everything by mistake. */
 export function checkOwnerOptions(
@@ -37,42 +38,28 @@ export function checkOwnerOptions(
   }
 }
 
-/** Says which folders a prune has not read, because it takes their CronJobs for removed. */
-export async function noteUnreadFolders(
-  { surroundings }: Context,
-  files: readonly string[],
-  options: OwnerOptions & Looking,
-): Promise<void> {
-  for (const { folder, isLink } of options.prune
-    ? await unreadFolders(files, surroundings, options)
-    : []) {
-    const fix = isLink ? `add ${options.recursive ? "" : "-R and "}-f ${folder}` : "add -R";
-    const what = `the folder ${folder} is not read, so its CronJobs count as removed`;
-    surroundings.terminal.err(printable(`note: ${what}; ${fix}`));
-  }
-}
-
 /**
- * Returns the CronJobs that a prune would delete; none without `--prune`. Throws if the server has
- * no owners, or if a given CronJob has another owner.
+ * Returns what a prune would delete; nothing without `--prune`. Throws if the server is too old, if
+ * a given CronJob has another owner, or if the files would run in two namespaces.
  */
 export async function previewPrune(
-  context: Context,
+  { client, namespace, surroundings }: Context,
   given: readonly GivenManifest[],
   { owner, prune }: OwnerOptions,
-): Promise<readonly CronJobView[]> {
+): Promise<readonly Deletion[]> {
   if (owner === undefined) return [];
-  const { client, namespace, surroundings } = context;
   const { cronJobs } = await client.owners();
-  const keep = new Set(cronJobNames(given));
+  const options = pruneOptions(owner, given);
+  const names = new Set(options.keep);
   const here = cronJobs.filter((one) => one.namespace === namespace);
-  const taken = here.find((one) => keep.has(one.name) && one.owner !== owner);
+  const taken = here.find((one) => names.has(one.name) && one.owner !== owner);
   if (taken !== undefined) {
     const message = `cronjob/${taken.name} belongs to the owner ${quote(taken.owner)}`;
     const help = "rename it, or first remove it from that owner's files and prune";
     throw cannot("cronjob.other-owner", `${message}; nothing was changed`, help);
   }
   if (!prune) return [];
+  const { deletions } = await client.prune(namespace, { ...options, preview: true });
   const elsewhere = cronJobs.filter((one) => one.owner === owner && one.namespace !== namespace);
   if (elsewhere.length > 0) {
     const others = [...new Set(elsewhere.map((one) => one.namespace))].join(", ");
@@ -80,14 +67,25 @@ export async function previewPrune(
       `note: only ${namespace} is pruned; this owner also has CronJobs in ${others}`,
     );
   }
-  const pruned = new Set(
-    here.flatMap((one) => (one.owner === owner && !keep.has(one.name) ? one.name : [])),
-  );
-  const views = pruned.size === 0 ? [] : await client.cronJobs(namespace);
-  return views.filter(({ schedule }) => pruned.has(schedule.spec.name));
+  return deletions;
 }
 
-/** The names that a prune must keep. */
-export function cronJobNames(given: readonly GivenManifest[]): readonly string[] {
-  return given.flatMap(({ manifest }) => (manifest.kind === "CronJob" ? [manifest.name] : []));
+/** The request that prunes everything but the given manifests. */
+export function pruneOptions(owner: string, given: readonly GivenManifest[]): PruneOptions {
+  const namesOf = (kind: Manifest["kind"]): readonly string[] =>
+    given.flatMap(({ manifest }) => (manifest.kind === kind ? ownName(manifest) : []));
+  return {
+    owner,
+    keep: namesOf("CronJob"),
+    keepJobs: namesOf("Job"),
+    keepModules: namesOf("Module"),
+  };
+}
+
+/** A deletion for `-o json`. */
+export function deletionData({ kind, name, ...effects }: Deletion): { readonly name: string } {
+  return {
+    name: `${kind.toLowerCase()}/${name}`,
+    ...(Object.keys(effects).length > 0 && { effects }),
+  };
 }

@@ -39,7 +39,7 @@ export function addSimulateCommand(program: Command, surroundings: Surroundings)
     .description("Simulate schedules with a given run duration (offline)")
     .argument("[file...]", "files or folders with CronJobs or modules; - reads standard input")
     .option(...fileOption)
-    .option(...recursiveOption)
+    .addOption(recursiveOption())
     .option("--from <instant>", "start of the simulation: now, a date or a time", "now")
     .option("--through <length>", "period to simulate: 90s, 5m, 12h, 30d", "1h")
     .option("--run-time <length>", "how long each run takes: 90s, 5m, 12h, 30d", "60s")
@@ -56,7 +56,7 @@ export function addSimulateCommand(program: Command, surroundings: Surroundings)
       const through = from + parseSeconds(options.through, { option: "--through" }) * 1000;
       const runSeconds = parseSeconds(options.runTime, { option: "--run-time" });
       const limit = parseCount(options.limit, { option: "--limit", least: 1, most: 1000 });
-      const given = await readGoodManifests(files, surroundings, options);
+      const given = await readGoodManifests(files, surroundings);
       const specs = given.flatMap(({ manifest }) => schedulesOf(manifest));
       if (specs.length === 0) {
         throw badInput(

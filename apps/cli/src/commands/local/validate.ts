@@ -27,16 +27,16 @@ export function addValidateCommand(program: Command, surroundings: Surroundings)
     .description("Validate Module, Job and CronJob manifests (offline)")
     .argument("[file...]", "manifest files, or folders of them; - reads standard input")
     .option(...fileOption)
-    .option(...recursiveOption)
+    .addOption(recursiveOption())
     .option("--strict-all, --strict", "count warnings as errors", false)
     .addHelpText(
       "after",
-      examples("mesh validate nightly.yaml", "mesh validate -R -f schedules --strict"),
+      examples("mesh validate nightly.yaml", "mesh validate -f schedules --strict"),
     )
     .action(async (more: string[], options: ValidateOptions, command: Command) => {
       const context = contextOf(command, surroundings);
       const files = filesOrArguments("validate", options, more);
-      const read = await readManifestFiles(files, surroundings, options);
+      const read = await readManifestFiles(files, surroundings);
       const errors = read.flatMap((file) => framesOf(file, "error"));
       const all = read.flatMap(({ manifests }) => manifests);
       const warnings = [
