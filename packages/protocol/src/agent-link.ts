@@ -128,8 +128,8 @@ export const pollRequestSchema = v.strictObject({
   secretsRevision: v.optional(name),
   /** The `nodesVersion` of the last response with `isWhole` that the node has accepted. */
   nodesVersion: v.optional(instant),
-  /** In a poll without `isCurrent`, the tasks with `isKept` that have not ended. */
-  keptTasks: v.optional(list(name, 10_000)),
+  /** In a poll without `isCurrent`, the tasks with `isIrreplaceable` that have not ended. */
+  irreplaceableTasks: v.optional(list(name, 10_000)),
 });
 
 const failureReason = v.picklist([
@@ -312,7 +312,7 @@ export const taskAssignmentSchema = v.strictObject({
   /** The Job's own tolerance, which replaces that of the lease. */
   disconnectToleranceSeconds: v.optional(toleranceSeconds),
   /** No other node would replace the task, so the agent does not stop it in an outage. */
-  isKept: v.optional(v.boolean()),
+  isIrreplaceable: v.optional(v.boolean()),
   /** An agent must not begin it: a deadline has passed, or it may have run before a restore. */
   isLate: v.optional(v.boolean()),
   /** A deadline may pass before the next heartbeat is due, so one is wanted now. */
@@ -386,8 +386,8 @@ export const pollAnswerSchema = v.strictObject({
   isWhole: v.boolean(),
   declaration: v.optional(v.unknown()),
   /**
-   * Changes when a node joins or describes itself anew, which can change a task's `isKept`. After a
-   * change, the agent asks for everything.
+   * Changes when a node joins or describes itself anew, which can change a task's
+   * `isIrreplaceable`. After a change, the agent asks for everything.
    */
   nodesVersion: v.optional(instant),
   /**

@@ -10,7 +10,7 @@ import { demandOf, nameOf, specOfRecord } from "../model/job-spec.ts";
 import { originOf } from "../model/job-views.ts";
 import { limitsOf } from "../model/quantities.ts";
 import { earliestDeadline } from "../nodes/deadlines.ts";
-import { keepsTasks, successorsOf } from "../nodes/replacement.ts";
+import { sparesTasks, successorsOf } from "../nodes/replacement.ts";
 import { useClaims } from "../resources/claims.ts";
 import { readSecrets } from "../resources/secrets.ts";
 
@@ -28,7 +28,7 @@ export async function assignmentsOf(
       (spec.secrets ?? []).map(({ name }) => ({ namespace, name })),
     ),
   );
-  const successors = keepsTasks({ protocol }) ? await successorsOf(fleet, node, read) : undefined;
+  const successors = sparesTasks({ protocol }) ? await successorsOf(fleet, node, read) : undefined;
   const assignments: TaskAssignment[] = [];
   for (const { record, state, spec } of wanted) {
     // A task that runs needs nothing more, and its agent would stop it if it were not listed.
@@ -55,7 +55,7 @@ export async function assignmentsOf(
     assignments.push({
       ...identityOf(record, state),
       disconnectToleranceSeconds: spec.disconnectToleranceSeconds,
-      ...(successors && successors.get(record) !== "otherNode" && { isKept: true }),
+      ...(successors && successors.get(record) !== "otherNode" && { isIrreplaceable: true }),
       ...((isLate || mayHaveRun) && { isLate: true }),
       ...(isDeadlineNear && { isDeadlineNear }),
       work: containerOf(record, spec, { secrets, variables, existingClaims: existing }),

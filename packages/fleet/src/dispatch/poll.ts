@@ -5,7 +5,7 @@ import type { Fleet } from "../model/fleet.ts";
 import { requireOwnAgent } from "../nodes/agents.ts";
 import { compareWithAgent } from "../nodes/modules.ts";
 import { declarationOf, requireNode, takesTasks, updateNode } from "../nodes/registry.ts";
-import { keepsTasks, knownNodes, resumeLostTasks } from "../nodes/replacement.ts";
+import { knownNodes, resumeLostTasks, sparesTasks } from "../nodes/replacement.ts";
 import { stepSecretsOf } from "../nodes/step-secrets.ts";
 import { assignmentsOf } from "./assignments.ts";
 
@@ -32,7 +32,7 @@ export async function handlePoll(
   const { nodesVersion = node.nodesVersion } = request;
   if (nodesVersion !== node.nodesVersion) await updateNode(fleet, node.name, { nodesVersion });
   if (!request.isCurrent) {
-    await resumeLostTasks(fleet, node.name, request.keptTasks ?? []);
+    await resumeLostTasks(fleet, node.name, request.irreplaceableTasks ?? []);
     await fleet.polls.assignNow(node);
     return fullResponse(fleet, node, request);
   }
@@ -63,7 +63,7 @@ async function fullResponse(
   { generation }: PollRequest,
 ): Promise<PollAnswer> {
   // The version is read first, so that the tasks reflect every node that it stands for.
-  const nodesVersion = keepsTasks(node) ? (await knownNodes(fleet)).version : undefined;
+  const nodesVersion = sparesTasks(node) ? (await knownNodes(fleet)).version : undefined;
   const placed = await fleet.scheduler.assignments.list(node.name);
   const inOrder = [...placed].sort((a, b) => a.createdAt - b.createdAt || (a.id < b.id ? -1 : 1));
   const tasks = await assignmentsOf(fleet, node, inOrder);

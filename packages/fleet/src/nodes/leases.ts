@@ -6,7 +6,7 @@ import type { Fleet, Leases } from "../model/fleet.ts";
 import { specOfRecord } from "../model/job-spec.ts";
 import { type AssignedJob, deadlinesUntil } from "./deadlines.ts";
 import { nodeEvent } from "./registry.ts";
-import { keepsTasks, successorsOf } from "./replacement.ts";
+import { sparesTasks, successorsOf } from "./replacement.ts";
 
 interface WatchedNode {
   readonly name: string;
@@ -154,7 +154,7 @@ async function failExpiredTasks(
   );
   const leftMsOf = ({ record }: AssignedJob): number => toleranceOf(record, toleranceMs) - silentMs;
   const expired = placed.filter((job) => leftMsOf(job) <= 0);
-  const asked = keepsTasks(node) ? expired : [];
+  const asked = sparesTasks(node) ? expired : [];
   const successors = await successorsOf(fleet, node.name, asked, node.nodesVersion ?? 0);
   await scheduler.jobs.transition(
     expired.flatMap((job) => {

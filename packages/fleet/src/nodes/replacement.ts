@@ -21,12 +21,12 @@ import { listNodes } from "./registry.ts";
 /** Where the work that follows a lost task could start. */
 export type Successor = "none" | "sameNode" | "otherNode";
 
-/** Whether the node's agent can keep a task through an outage. */
-export const keepsTasks = ({ protocol }: Pick<NodeRecord, "protocol">): boolean => protocol >= 8;
+/** Whether the node's agent lets an irreplaceable task run through an outage. */
+export const sparesTasks = ({ protocol }: Pick<NodeRecord, "protocol">): boolean => protocol >= 8;
 
 /**
  * The successor of each Job's task. With `knownVersion`, a node counts only if the agent's copy of
- * the task reflects it, because the agent may otherwise be keeping the task.
+ * the task reflects it, because the agent may otherwise let the task run.
  */
 export async function successorsOf(
   fleet: Fleet,

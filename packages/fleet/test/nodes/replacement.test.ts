@@ -57,21 +57,23 @@ describe("an agent keeps a task in an outage (S4)", () => {
     ["of a schedule under Allow", true, {}, ["b"], "Allow"],
     ["of a schedule under Forbid", false, {}, ["b"], "Forbid"],
     ["of a schedule under Forbid that is placed on its node", true, ON_A, ["b"], "Forbid"],
-  ])("%s: %s", async (_, isKept, spec, others, policy) => {
-    expect((await running(spec, others, policy)).task.isKept === true).toBe(isKept);
+  ])("%s: %s", async (_, isIrreplaceable, spec, others, policy) => {
+    expect((await running(spec, others, policy)).task.isIrreplaceable === true).toBe(
+      isIrreplaceable,
+    );
   });
 
   it("once its schedule is deleted", async () => {
     const { mesh, a } = await running({}, ["b"], "Forbid");
     await mesh.deleteCronJob("default", "s");
-    expect(await a.tasks()).toMatchObject([{ isKept: true }]);
+    expect(await a.tasks()).toMatchObject([{ isIrreplaceable: true }]);
   });
 
   it("unless it is of 0.5.0, whose task is lost after the tolerance", async () => {
     const { mesh, a, advance, state } = await running(RETRY, []);
     await mesh.register({ ...nodeRequest("a", { host: "a" }), protocol: 7 });
     const answer = await mesh.poll({ node: "a" });
-    expect(JSON.stringify(answer)).not.toMatch(/isKept|nodesVersion/);
+    expect(JSON.stringify(answer)).not.toMatch(/isIrreplaceable|nodesVersion/);
     await a.beat();
     await advance(300 * SECOND);
     expect((await state()).tasks).toMatchObject([{ failureReason: "nodeLost" }, {}]);
@@ -115,7 +117,7 @@ describe("a task whose successor could run only on its lost node (S4)", () => {
     await b.join();
     expect((await waiting).nodesVersion).toBe(bench.clock.now());
     const after = await mesh.poll({ node: "a", nodesVersion });
-    expect(after.tasks.map(({ isKept }) => isKept)).toEqual([undefined]);
+    expect(after.tasks.map(({ isIrreplaceable }) => isIrreplaceable)).toEqual([undefined]);
     await mesh.poll({ node: "a", nodesVersion: after.nodesVersion });
     await advance(300 * SECOND);
     await b.beat();
@@ -151,7 +153,7 @@ describe.each([undefined, "Allow"])("a Job that failed with its node, policy %s 
     await stop();
     clock.pass(HOUR);
     const next = await startBench({ file, clock, settings });
-    const { tasks } = await next.mesh.poll({ node: "a", keptTasks: [task.taskId] });
+    const { tasks } = await next.mesh.poll({ node: "a", irreplaceableTasks: [task.taskId] });
     expect([tasks, await state(next)]).toEqual([[task], before]);
     await next.mesh.cancelJob("default", task.jobId);
     expect(await hostOf(next).tasks()).toMatchObject([{ desiredStatus: "removed" }]);
@@ -171,7 +173,7 @@ describe.each([undefined, "Allow"])("a Job that failed with its node, policy %s 
     const { a, task, mesh, state } = await lost();
     const failed = await state();
     await a.report(task.taskId, { status: "failed", reason: "nodeLost" });
-    await mesh.poll({ node: "b", keptTasks: [task.taskId] });
+    await mesh.poll({ node: "b", irreplaceableTasks: [task.taskId] });
     expect(await state()).toEqual(failed);
   });
 });
@@ -180,6 +182,6 @@ it("a lost Job stays failed once a new Job has its name (S4)", async () => {
   const { mesh, task, advance, state } = await running({}, []);
   await advance(300 * SECOND);
   await mesh.createJob("default", { kind: "Job", name: "j", image: IMAGE });
-  const { tasks } = await mesh.poll({ node: "a", keptTasks: [task.taskId] });
+  const { tasks } = await mesh.poll({ node: "a", irreplaceableTasks: [task.taskId] });
   expect([tasks, (await state()).job.status]).toEqual([[], "failed"]);
 });

@@ -112,7 +112,7 @@ export function releasedDataContract(
       await upgrade(bench, "manual");
     }
     const sorted = (tasks: typeof assignments) => sortBy(tasks, ({ taskId }) => taskId);
-    const tasks = (await bench.host.tasks()).map(({ isKept: _, ...task }) => task);
+    const tasks = (await bench.host.tasks()).map(({ isIrreplaceable: _, ...task }) => task);
     expect(sorted(tasks)).toEqual(sorted(assignments));
   });
 

@@ -60,7 +60,7 @@ export interface TaskRecord {
   /** The Job's own tolerance, which replaces the server's. */
   readonly disconnectToleranceSeconds?: number | undefined;
   /** No other node would replace the task, so it goes on without a lease. */
-  readonly isKept?: boolean | undefined;
+  readonly isIrreplaceable?: boolean | undefined;
   /** The report of its end; the container stays until the server has acknowledged it. */
   readonly endReportId?: string;
   readonly endAcknowledged?: true;

@@ -171,7 +171,9 @@ async function poll(context: LinkContext, session: Session): Promise<void> {
       node: registration.node,
       agentId: registration.agentId,
       generation: generation(),
-      ...(isCurrent ? { isCurrent } : { modules: context.modules(), ...keptTasksOf(context) }),
+      ...(isCurrent
+        ? { isCurrent }
+        : { modules: context.modules(), ...irreplaceableTasksOf(context) }),
       nodesVersion: session.nodesVersion,
       stopping: stopping().slice(0, MOST_STOPPING),
       ...(secretsRevision === undefined ? {} : { secretsRevision }),
@@ -188,10 +190,12 @@ async function poll(context: LinkContext, session: Session): Promise<void> {
 }
 
 /** The tasks that go on in an outage, which the server may have given up meanwhile. */
-function keptTasksOf({ journal }: LinkContext): Pick<PollRequest, "keptTasks"> {
-  const kept = journal.tasks().filter(({ isKept, phase }) => isKept && phase !== "ended");
-  const keptTasks = kept.slice(0, MOST_TASKS).map(({ taskId }) => taskId);
-  return keptTasks.length === 0 ? {} : { keptTasks };
+function irreplaceableTasksOf({ journal }: LinkContext): Pick<PollRequest, "irreplaceableTasks"> {
+  const live = journal
+    .tasks()
+    .filter(({ isIrreplaceable, phase }) => isIrreplaceable && phase !== "ended");
+  const irreplaceableTasks = live.slice(0, MOST_TASKS).map(({ taskId }) => taskId);
+  return irreplaceableTasks.length === 0 ? {} : { irreplaceableTasks };
 }
 
 /** Throws for a lease that would never end, or never let work begin. */

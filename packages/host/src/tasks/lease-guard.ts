@@ -49,7 +49,9 @@ export function createLeaseGuard(context: {
     const now = clock.elapsed();
     if (now < leaseEnd()) return checkAt(leaseEnd());
     // No task starts without a lease, so these are all until the next grant.
-    const tasks = journal.tasks().filter(({ phase, isKept }) => phase !== "ended" && !isKept);
+    const tasks = journal
+      .tasks()
+      .filter(({ phase, isIrreplaceable }) => phase !== "ended" && !isIrreplaceable);
     checkAt(Math.min(...tasks.map(deadlineOf).filter((at) => at > now)));
     const expired = tasks.filter((task) => deadlineOf(task) <= now).map(({ taskId }) => taskId);
     await onExpiry(expired, graceOf(lease?.grant));

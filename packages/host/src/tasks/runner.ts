@@ -77,7 +77,7 @@ export function createTasks(context: TasksContext): Tasks {
   };
   /** Returns whether the task has begun, now or before. */
   const start = (assignment: TaskAssignment): boolean => {
-    const { taskId, disconnectToleranceSeconds, isKept } = assignment;
+    const { taskId, disconnectToleranceSeconds, isIrreplaceable } = assignment;
     noteTolerance(journal, assignment);
     if (assignment.isDeadlineNear) context.onNearDeadline();
     if (!isFresh(taskId)) return true;
@@ -87,7 +87,7 @@ export function createTasks(context: TasksContext): Tasks {
       recordEnd(context, { taskId, phase: "starting" }, taskReportOf(late));
       return true;
     }
-    journal.putTask({ taskId, phase: "starting", disconnectToleranceSeconds, isKept });
+    journal.putTask({ taskId, phase: "starting", disconnectToleranceSeconds, isIrreplaceable });
     const specOf: Work["container"] = (signal) => {
       context.log.info({ taskId, job: assignment.jobName }, "task");
       return taskSpec(context, assignment, signal);
@@ -153,11 +153,14 @@ export function createTasks(context: TasksContext): Tasks {
 
 /** Stores what a known task must do in an outage, which the server can change. */
 function noteTolerance(journal: Journal, assignment: TaskAssignment): void {
-  const { taskId, disconnectToleranceSeconds, isKept } = assignment;
+  const { taskId, disconnectToleranceSeconds, isIrreplaceable } = assignment;
   const stored = journal.task(taskId);
   if (stored === undefined) return;
-  if (stored.disconnectToleranceSeconds !== disconnectToleranceSeconds || stored.isKept !== isKept)
-    journal.putTask({ ...stored, disconnectToleranceSeconds, isKept });
+  if (
+    stored.disconnectToleranceSeconds !== disconnectToleranceSeconds ||
+    stored.isIrreplaceable !== isIrreplaceable
+  )
+    journal.putTask({ ...stored, disconnectToleranceSeconds, isIrreplaceable });
 }
 
 /** The tasks that have not ended. */

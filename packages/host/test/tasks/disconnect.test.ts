@@ -54,20 +54,25 @@ it("a running task takes the tolerance that the server sends later (S4)", async 
   expect(world.engine.stretches[0]?.endedAt).toBeDefined();
 });
 
-it.each([false, true])("a kept task outlasts any outage (S4); restarted: %s", async (restarts) => {
-  const world = await cutOff({ afterMs: 3_600_000, exitCode: 0 }, [60], { isKept: true });
-  if (restarts) {
-    world.kill();
-    await world.start();
-  }
-  await world.until("09:30:00");
-  world.server.cut(false);
-  await world.until("10:00:30");
-  expect(reportsOf(world).at(-1)).toEqual({ status: "stopped", exitCode: 0 });
-});
+it.each([false, true])(
+  "an irreplaceable task outlasts any outage (S4); restarted: %s",
+  async (restarts) => {
+    const world = await cutOff({ afterMs: 3_600_000, exitCode: 0 }, [60], {
+      isIrreplaceable: true,
+    });
+    if (restarts) {
+      world.kill();
+      await world.start();
+    }
+    await world.until("09:30:00");
+    world.server.cut(false);
+    await world.until("10:00:30");
+    expect(reportsOf(world).at(-1)).toEqual({ status: "stopped", exitCode: 0 });
+  },
+);
 
-it("a task is no longer kept once the server says so (S4)", async () => {
-  const world = await cutOff({ ignoresStop: true }, [60], { isKept: true });
+it("a task is stopped once the server can replace it (S4)", async () => {
+  const world = await cutOff({ ignoresStop: true }, [60], { isIrreplaceable: true });
   world.server.setTasks([assignment({ disconnectToleranceSeconds: 60 })]);
   world.server.cut(false);
   await world.until("09:02:00");
