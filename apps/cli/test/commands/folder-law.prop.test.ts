@@ -135,6 +135,7 @@ it("a fleet follows its folder, and a preview names every effect", async () => {
           .filter((name) => !declared.has(name));
         // A removed Job that was running is history, and so are its retries.
         expect(undeclared.filter((name) => !fleet.leftRunning.has(name))).toEqual([]);
+        expect((await intentOf(fleet)).orphans).toEqual([]);
       }
       const fresh = await firstApply();
       expect(await steadyRuns(fleet)).toEqual(await steadyRuns(fresh));
@@ -315,6 +316,7 @@ async function applyAsPreviewed(
   const after = await snapshot(fleet);
   for (const name of NAMES) {
     const [was, is] = [before(name), after(name)];
+    if (declared.has(name)) expect(is.exists, name).toBe(true);
     const isPruned = was.exists && !is.exists;
     const isEdited = was.exists && is.exists && was.command !== is.command;
     const leavesRuns = isPruned || isEdited || (was.exists && is.isSuspended && !was.isSuspended);
