@@ -247,7 +247,7 @@ export interface ApplyModuleOptions extends Preview {
 }
 
 /** With `replace`, a Job takes the place of one that has ended with other content. */
-export interface ApplyJobOptions extends DryRun {
+export interface ApplyJobOptions extends Preview {
   readonly replace?: boolean | undefined;
   /** It replaces a Job that waits for an attempt, and a prune for this owner may delete it. */
   readonly owner?: string | undefined;

@@ -1,4 +1,5 @@
 import type { JobTemplate } from "@mesh/declaration";
+import { DEFAULT_REQUESTS, limitOf } from "@mesh/jobs/internal";
 
 type Field = readonly [name: string, value: string | undefined];
 
@@ -10,13 +11,9 @@ const LONGEST_WRAPPER = 60;
 /** What a Job runs, as whom, and within which limits, with the defaults that apply. */
 export function containerFields(template: JobTemplate, namespace: string): readonly Field[] {
   const { image, entrypoint, command, resources = {}, secrets = [] } = template;
-  const { cpu = "100m", memory = "128Mi" } = resources;
+  const { cpu = DEFAULT_REQUESTS.cpu, memory = DEFAULT_REQUESTS.memory } = resources;
   const requests = `cpu ${cpu}, memory ${memory}`;
-  const { cpu: cpuLimit = "none", memory: memoryLimit = "none" } = {
-    ...resources,
-    ...resources.limits,
-  };
-  const limits = `cpu ${cpuLimit}, memory ${memoryLimit}`;
+  const limits = `cpu ${limitOf(resources, "cpu")}, memory ${limitOf(resources, "memory")}`;
   const longest = command === undefined ? LONGEST_WORD : LONGEST_WRAPPER;
   const absent = entrypoint === undefined ? "the image's default" : undefined;
   return [

@@ -6,7 +6,7 @@ import { frameLines } from "../errors/report.ts";
 import { paintFor } from "../output/paint.ts";
 import { namesText } from "../output/table.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
-import { findManifestFiles, type Looking } from "./manifest-folders.ts";
+import { findManifestFiles, type SearchOptions } from "./manifest-folders.ts";
 import { several } from "./options.ts";
 import { nameOfGiven, readGivenText } from "./text-files.ts";
 
@@ -63,9 +63,9 @@ interface ManifestFile {
 export async function readManifestFiles(
   given: readonly string[],
   surroundings: Surroundings,
-  looking: Looking = {},
+  search: SearchOptions = {},
 ): Promise<readonly ManifestFile[]> {
-  const files = await findManifestFiles(given, surroundings, looking);
+  const files = await findManifestFiles(given, surroundings, search);
   const read: ManifestFile[] = [];
   const dates = { now: surroundings.now(), zones: surroundings.zones };
   for (const file of files) {
@@ -111,9 +111,9 @@ export interface GivenManifest {
 export async function readGoodManifests(
   files: readonly string[],
   surroundings: Surroundings,
-  looking: Looking = {},
+  search: SearchOptions = {},
 ): Promise<readonly GivenManifest[]> {
-  const read = await readManifestFiles(files, surroundings, looking);
+  const read = await readManifestFiles(files, surroundings, search);
   const errors = read.flatMap((one) => framesOf(one, "error"));
   if (errors.length > 0) {
     const diagnostics = read.flatMap((one) => one.diagnostics);

@@ -4,7 +4,7 @@ import { badInput, cannot } from "../errors/command-error.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
 
 /** With `prune`, what is not found counts as removed, so nothing may be overlooked. */
-export interface Looking {
+export interface SearchOptions {
   readonly prune?: boolean | undefined;
 }
 
@@ -17,13 +17,13 @@ const MANIFEST_FILE = /\.(ya?ml|json)$/;
 export async function findManifestFiles(
   given: readonly string[],
   { workingDirectory }: Surroundings,
-  looking: Looking,
+  search: SearchOptions,
 ): Promise<readonly string[]> {
   const files = new Map<string, string>();
   for (const path of given) {
     const found = path === "-" ? undefined : await follow(resolve(workingDirectory, path));
     const below = found?.isFolder
-      ? await filesBelow(path, found.real, { ...looking, root: found.real, visited: new Set() })
+      ? await filesBelow(path, found.real, { ...search, root: found.real, visited: new Set() })
       : [{ path, real: found?.real ?? path }];
     if (below.length === 0) {
       throw badInput("usage.file", `${path} has no file *.yaml, *.yml or *.json`);
@@ -34,7 +34,7 @@ export async function findManifestFiles(
 }
 
 /** The search of one given folder. Its paths are real ones, without links. */
-interface Search extends Looking {
+interface Search extends SearchOptions {
   readonly root: string;
   readonly visited: Set<string>;
 }

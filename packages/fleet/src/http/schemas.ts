@@ -109,6 +109,7 @@ export const pruneBody = v.strictObject({
 export const applyJobQuery = v.strictObject({
   replace: yesOrNo,
   dryRun: yesOrNo,
+  preview: yesOrNo,
   owner: v.optional(owner),
 });
 export const runsQuery = v.strictObject({

@@ -49,6 +49,8 @@ interface Named {
   Params: { ns: string; name: string };
 }
 
+const config = { allowsPreview: true };
+
 /** Jobs, their tasks, and runs. */
 export const jobRoutes: Routes = (app) => {
   const many = "/v1/namespaces/:ns/jobs";
@@ -58,11 +60,16 @@ export const jobRoutes: Routes = (app) => {
     return reply.code(201).send(await createJob(fleet, ns, admit("Job", body)));
   });
 
-  app.put<Named>(`${many}/:name`, async ({ fleet, params: { ns, name }, query, body }) => {
-    const { replace, dryRun, owner } = parseInput(applyJobQuery, query);
+  app.put<Named>(`${many}/:name`, { config }, async ({ fleet, params, query, body }) => {
+    const { ns, name } = params;
+    const { replace, dryRun, preview, owner } = parseInput(applyJobQuery, query);
     const admitted = admit("Job", body);
     checkPathName(name, admitted.manifest.name, "/name");
-    const options = { replace: replace === "true", dryRun: dryRun === "true", owner };
+    const options = {
+      replace: replace === "true",
+      dryRun: [dryRun, preview].includes("true"),
+      owner,
+    };
     return applyJob(fleet, ns, admitted, options);
   });
 
@@ -113,7 +120,6 @@ export const cronJobRoutes: Routes = (app) => {
     return reply.code(201).send(await createCronJob(fleet, ns, admit("CronJob", body)));
   });
 
-  const config = { allowsPreview: true };
   app.put<Named>(one, { config }, async ({ fleet, params: { ns, name }, query, body }) => {
     const { dryRun, preview, owner } = parseInput(applyCronJobQuery, query);
     const admitted = admit("CronJob", body);

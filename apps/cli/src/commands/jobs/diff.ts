@@ -1,7 +1,6 @@
 import { compareManifests, type Manifest } from "@mesh/declaration";
 import { formatManifestYaml } from "@mesh/declaration/yaml";
-import { awaitsAttempt, decideApplication } from "@mesh/jobs/internal";
-import { type ApplyAnswer, type Deletion, isApiError } from "@mesh/protocol";
+import { type ApiError, type ApplyAnswer, type Deletion, isApiError } from "@mesh/protocol";
 import type { Command } from "commander";
 import { asApplied, deletionLines, effectLines, runOnceLines } from "../../describe/effects.ts";
 import {
@@ -116,12 +115,14 @@ async function compare(
   );
   const compared = { ...given, before };
   if (manifest.kind === "Job") {
-    const isRefused =
-      before !== undefined &&
-      differs(before, manifest) &&
-      !(await isReplaced(context, manifest.name, owner));
+    if (before === undefined || !differs(before, manifest)) return { ...compared, notes: [] };
+    const answer = await client
+      .applyJob(namespace, manifest, { preview: true, owner })
+      .catch((error) => (isRefusal(error) ? undefined : comparisonFailed(error)));
+    // The server knows the defaults that an earlier release has stored in the Job.
+    if (answer?.outcome === "unchanged") return { ...compared, before: manifest, notes: [] };
     const note = "apply refuses a changed Job, unless it has finished and you add --replace";
-    return { ...compared, isRefused, notes: isRefused ? [note] : [] };
+    return { ...compared, isRefused: !answer, notes: answer ? [] : [note] };
   }
   if (manifest.kind === "Module") {
     // A module that no node has runs nothing.
@@ -140,24 +141,15 @@ async function compare(
     const notes = effectLines(context, manifest, answer);
     return { ...compared, manifest: asApplied(manifest, answer), answer, notes };
   } catch (error) {
-    if (!isApiError(error) || error.error.code === "shape.unknown-key")
+    if (!isRefusal(error) || error.error.code === "shape.unknown-key")
       return comparisonFailed(error);
     const [{ message } = error.error] = error.error.diagnostics ?? [];
-    if (![400, 404, 409, 413, 422].includes(error.status)) return comparisonFailed(error);
     return { ...compared, isRefused: true, notes: [printable(`apply refuses it: ${message}`)] };
   }
 }
 
-/** Whether an apply without `--replace` replaces this Job with a different one. */
-async function isReplaced(
-  { client, namespace }: Context,
-  name: string,
-  owner: string | undefined,
-): Promise<boolean> {
-  const { state } = await client.job(namespace, name).catch(comparisonFailed);
-  const known = { status: state.job.status, isSame: false, isWaiting: awaitsAttempt(state) };
-  return decideApplication(known, { replace: false, hasOwner: owner !== undefined }) === "replace";
-}
+const isRefusal = (error: unknown): error is ApiError =>
+  isApiError(error) && [400, 404, 409, 413, 422].includes(error.status);
 
 function dataOf({ before, manifest, notRestarted = [], answer }: Compared): object {
   const { effects, passedOver } = answer ?? {};
