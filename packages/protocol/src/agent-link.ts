@@ -128,8 +128,8 @@ export const pollRequestSchema = v.strictObject({
   secretsRevision: v.optional(name),
   /** The `nodesVersion` of the last response with `isWhole` that the node has accepted. */
   nodesVersion: v.optional(instant),
-  /** In a poll without `isCurrent`, the tasks with `isIrreplaceable` that have not ended. */
-  irreplaceableTasks: v.optional(list(name, 10_000)),
+  /** In a poll without `isCurrent`, the tasks that have not ended, and are not being stopped. */
+  liveTasks: v.optional(list(name, 10_000)),
 });
 
 const failureReason = v.picklist([

@@ -32,7 +32,7 @@ export async function handlePoll(
   const { nodesVersion = node.nodesVersion } = request;
   if (nodesVersion !== node.nodesVersion) await updateNode(fleet, node.name, { nodesVersion });
   if (!request.isCurrent) {
-    await resumeLostTasks(fleet, node.name, request.irreplaceableTasks ?? []);
+    await resumeLostTasks(fleet, node.name, request.liveTasks ?? []);
     await fleet.polls.assignNow(node);
     return fullResponse(fleet, node, request);
   }

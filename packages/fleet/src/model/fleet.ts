@@ -35,6 +35,8 @@ export interface Fleet {
 }
 
 export interface KnownNodes {
+  /** Changes with any node's `describedAt`, in whatever order the changes commit. */
+  readonly key: string;
   /** The latest `describedAt`. */
   readonly version: number;
   readonly nodes: readonly { readonly state: NodeState; readonly describedAt: number }[];

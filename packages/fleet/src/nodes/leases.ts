@@ -160,13 +160,13 @@ async function failExpiredTasks(
     expired.flatMap((job) => {
       const successor = successors.get(job.record);
       if (successor === "sameNode") return deadlinesUntil(job, at);
-      return lossOf(job, at, successor === "none" ? MAY_GO_ON : undefined);
+      return lossOf(job, at, successor === "none" ? STILL_RUNNING_NOTE : undefined);
     }),
   );
   return Math.min(...placed.map(leftMsOf).filter((ms) => ms > 0));
 }
 
-const MAY_GO_ON =
+const STILL_RUNNING_NOTE =
   "if the node is only cut off, the attempt goes on, and the Job resumes when the node is back";
 
 /** The Job's own tolerance, or else the node's, in milliseconds. */

@@ -16,11 +16,10 @@ import { addWithheldSteps, declarationFor } from "./modules.ts";
 import { abandonOrphanedRuns, openRunsOf } from "./open-runs.ts";
 import { isOutdated, OUTDATED_REASON, outdatedAgent } from "./outdated-agents.ts";
 import { findNode, nodeEvent, updateNode } from "./registry.ts";
+import { newDescribedAt } from "./replacement.ts";
 import { revoking } from "./tokens.ts";
 
 // Registration, heartbeats and removal of nodes.
-
-const PLACEMENT_FIELDS = ["labels", "engine", "cpuMillicores", "memoryBytes", "offers"] as const;
 
 /** Registers a new or returning node. It is idempotent. */
 export async function registerNode(
@@ -48,8 +47,8 @@ export async function registerNode(
     volumesFolder: request.volumesFolder,
     ...renewal(fleet.settings, seenAt),
   };
-  const isChanged = PLACEMENT_FIELDS.some((field) => known?.[field] !== described[field]);
-  if (isChanged) Object.assign(described, { describedAt: seenAt });
+  const describedAt = await newDescribedAt(fleet, known, described);
+  if (describedAt !== undefined) Object.assign(described, { describedAt });
   if (known === undefined) {
     const declaration = JSON.stringify(await declarationFor(fleet, name, 1));
     const node = { ...described, name, isCordoned: false, generation: 1, declaration };
@@ -65,7 +64,7 @@ export async function registerNode(
   }
   // A poll of the node's previous agent must not get Jobs for what is no longer offered, and other
   // agents must learn that this node can take over their tasks.
-  if (isChanged) await database.notify("changes");
+  if (describedAt !== undefined) await database.notify("changes");
   leases.seen(name, seenAt);
   if (!known?.isReady) {
     const how = known === undefined ? "joins" : "is back";

@@ -4,7 +4,7 @@
 import type { Instant } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
 import { isRetriedIfLost } from "@mesh/jobs/internal";
-import { type NodeState, placeTasks } from "@mesh/placement";
+import { type Capacity, type NodeState, placeTasks } from "@mesh/placement";
 import { isActive, keyText } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
@@ -58,7 +58,7 @@ export async function successorsOf(
   return new Map(jobs.map((job) => [job.record, successorOf(job)]));
 }
 
-/** Those of the schedules whose runs must not overlap. */
+/** The uids of the schedules whose runs must not overlap. */
 async function exclusiveSchedules(
   { scheduler }: Fleet,
   uids: readonly string[],
@@ -75,21 +75,49 @@ async function exclusiveSchedules(
 export async function knownNodes(fleet: Fleet): Promise<KnownNodes> {
   const { database } = fleet;
   const [row] = await database.run(
-    `select count(*) as count, coalesce(max(described_at), 0) as version
+    `select count(*) as count, coalesce(max(described_at), 0) as version,
+        coalesce(sum(described_at % 1000000000), 0) as checksum
       from ${database.table("nodes")}`,
     [],
   );
   const version = Number(row?.version);
-  const cached = fleet.knownNodes;
-  if (cached?.version === version && cached.nodes.length === Number(row?.count)) return cached;
+  const key = `${row?.count} ${row?.checksum}`;
+  if (fleet.knownNodes?.key === key) return fleet.knownNodes;
   const records = await listNodes(fleet);
   const used = { cpuMillicores: 0, memoryBytes: 0 };
   const nodes = (await nodeStates(fleet, records, [])).map((state: NodeState, i) => ({
-    state: { ...state, isReady: true, used },
+    state: { ...state, isReady: true, used, capacity: roundedUp(state.capacity) },
     describedAt: records[i]?.describedAt ?? 0,
   }));
-  fleet.knownNodes = { version, nodes };
+  fleet.knownNodes = { key, version, nodes };
   return fleet.knownNodes;
+}
+
+/** The capacity with its memory in whole GiB, because a machine's total varies between boots. */
+const roundedUp = ({ cpuMillicores, memoryBytes }: Capacity): Capacity => ({
+  cpuMillicores,
+  memoryBytes: Math.ceil(memoryBytes / 2 ** 30) * 2 ** 30,
+});
+
+type Description = Pick<NodeRecord, "labels" | "engine" | "offers" | keyof Capacity>;
+
+/** The `describedAt` of a node that registers, if other tasks can run on it than before. */
+export async function newDescribedAt(
+  fleet: Fleet,
+  known: Description | undefined,
+  described: Description,
+): Promise<Instant | undefined> {
+  const textOf = (node: Description): string =>
+    JSON.stringify([
+      node.labels,
+      node.offers,
+      roundedUp(node),
+      readStored(node.engine, { kind: "" }).kind,
+    ]);
+  if (known !== undefined && textOf(known) === textOf(described)) return undefined;
+  // The version must rise, also if this server's clock is behind another's.
+  const [now, { version }] = [fleet.scheduler.now(), await knownNodes(fleet)];
+  return now < version ? version + 1 : now;
 }
 
 /** Resumes the Jobs that failed as lost although these tasks went on. Returns the tasks' ids. */

@@ -62,7 +62,7 @@ async function endedNodeProblem(fleet: Fleet, key: string): Promise<Alert | unde
   return { type: "recovered", message, namespace: "", schedule: "", node, module };
 }
 
-/** A CronJob that is failing or blocked has not recovered, and hears of that later. */
+/** A CronJob that is failing or blocked has not recovered yet, so it gets no recovery here. */
 async function endedWait(
   fleet: Fleet,
   key: string,

@@ -123,7 +123,7 @@ describe("after a restore", () => {
       const { a, mesh, state } = await restored(create);
       const taskId = (await state()).tasks[0]?.id as string;
       if (isNamed) {
-        const { tasks } = await mesh.poll({ node: "a", irreplaceableTasks: [taskId] });
+        const { tasks } = await mesh.poll({ node: "a", liveTasks: [taskId] });
         expect(tasks).toMatchObject([{ taskId, desiredStatus: "running", isLate: true }]);
       }
       await a.report(taskId, { status: "stopped", exitCode: 0 });

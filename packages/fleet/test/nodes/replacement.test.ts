@@ -153,7 +153,7 @@ describe.each([undefined, "Allow"])("a Job that failed with its node, policy %s 
     await stop();
     clock.pass(HOUR);
     const next = await startBench({ file, clock, settings });
-    const { tasks } = await next.mesh.poll({ node: "a", irreplaceableTasks: [task.taskId] });
+    const { tasks } = await next.mesh.poll({ node: "a", liveTasks: [task.taskId] });
     expect([tasks, await state(next)]).toEqual([[task], before]);
     await next.mesh.cancelJob("default", task.jobId);
     expect(await hostOf(next).tasks()).toMatchObject([{ desiredStatus: "removed" }]);
@@ -173,7 +173,7 @@ describe.each([undefined, "Allow"])("a Job that failed with its node, policy %s 
     const { a, task, mesh, state } = await lost();
     const failed = await state();
     await a.report(task.taskId, { status: "failed", reason: "nodeLost" });
-    await mesh.poll({ node: "b", irreplaceableTasks: [task.taskId] });
+    await mesh.poll({ node: "b", liveTasks: [task.taskId] });
     expect(await state()).toEqual(failed);
   });
 });
@@ -182,6 +182,27 @@ it("a lost Job stays failed once a new Job has its name (S4)", async () => {
   const { mesh, task, advance, state } = await running({}, []);
   await advance(300 * SECOND);
   await mesh.createJob("default", { kind: "Job", name: "j", image: IMAGE });
-  const { tasks } = await mesh.poll({ node: "a", irreplaceableTasks: [task.taskId] });
+  const { tasks } = await mesh.poll({ node: "a", liveTasks: [task.taskId] });
   expect([tasks, (await state()).job.status]).toEqual([[], "failed"]);
+});
+
+it("a standby node that reboots during the outage still takes the retry (S4)", async () => {
+  const bench = await running(RETRY, ["b"]);
+  await bench.advance(MINUTE);
+  const { capacity, ...request } = nodeRequest("b");
+  await bench.mesh.register({
+    ...request,
+    engine: { ...request.engine, version: "2" },
+    capacity: { ...capacity, memoryBytes: capacity.memoryBytes - 4096 },
+  });
+  await bench.advance(4 * MINUTE);
+  expect((await bench.state()).tasks).toMatchObject([{ failureReason: "nodeLost" }, {}]);
+});
+
+it("a node that joins after the clock was set back is new to the other agents (S4)", async () => {
+  const bench = await running(RETRY, []);
+  const { nodesVersion = Infinity } = await bench.mesh.poll({ node: "a" });
+  bench.clock.step(-HOUR);
+  await hostOf(bench, "b").join();
+  expect((await bench.mesh.poll({ node: "a" })).nodesVersion).toBeGreaterThan(nodesVersion);
 });

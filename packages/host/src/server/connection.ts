@@ -173,7 +173,7 @@ async function poll(context: LinkContext, session: Session): Promise<void> {
       generation: generation(),
       ...(isCurrent
         ? { isCurrent }
-        : { modules: context.modules(), ...irreplaceableTasksOf(context) }),
+        : { modules: context.modules(), ...liveTasksOf(context, session) }),
       nodesVersion: session.nodesVersion,
       stopping: stopping().slice(0, MOST_STOPPING),
       ...(secretsRevision === undefined ? {} : { secretsRevision }),
@@ -189,13 +189,12 @@ async function poll(context: LinkContext, session: Session): Promise<void> {
   if (session.quickPolls > MAX_QUICK_POLLS) await pause(clock, SLOW_DOWN_MS, signal);
 }
 
-/** The tasks that go on in an outage, which the server may have given up meanwhile. */
-function irreplaceableTasksOf({ journal }: LinkContext): Pick<PollRequest, "irreplaceableTasks"> {
-  const live = journal
-    .tasks()
-    .filter(({ isIrreplaceable, phase }) => isIrreplaceable && phase !== "ended");
-  const irreplaceableTasks = live.slice(0, MOST_TASKS).map(({ taskId }) => taskId);
-  return irreplaceableTasks.length === 0 ? {} : { irreplaceableTasks };
+/** The tasks that are not being stopped, which the server may have failed meanwhile. */
+function liveTasksOf({ journal }: LinkContext, session: Session): Pick<PollRequest, "liveTasks"> {
+  const live = journal.tasks().filter(({ phase, stop }) => phase !== "ended" && !stop);
+  // Only a server that has sent one of these fields accepts the list.
+  const isAccepted = session.nodesVersion !== undefined || live.some((one) => one.isIrreplaceable);
+  return isAccepted ? { liveTasks: live.slice(0, MOST_TASKS).map(({ taskId }) => taskId) } : {};
 }
 
 /** Throws for a lease that would never end, or never let work begin. */

@@ -61,7 +61,7 @@ export const REMOVED_SCHEDULE = "its schedule was removed";
 /**
  * From when a schedule's waiting runs are cancelled: from its removal, and never if it has none.
  * A removal by `sync` may come from an old replica during a deploy, so it first has time to be
- * undone. It alone has both an owner and a runtime with definitions, which a control plane lacks.
+ * undone. A fleet's prune also has an owner, but its runtime has no handlers' definitions.
  */
 export function cancelsRunsAt(
   { deletedAt = Infinity, owner }: ScheduleRecord,
