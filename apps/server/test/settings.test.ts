@@ -56,7 +56,7 @@ describe("settings", () => {
 
   it("include a receiver from MESH_NOTIFY_URL", () => {
     const url = "https://example.org/hook";
-    const notify = [{ url, format: "json" }];
+    const notify = [{ url }];
     expect(readSettings(undefined, { MESH_NOTIFY_URL: url })).toEqual({ notify });
   });
 

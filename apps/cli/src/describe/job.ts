@@ -96,6 +96,7 @@ export function whyText({ state }: JobView, lastAttempt?: TaskView): string | un
         : `assigned to node ${live.nodeId} but not started; an image or a mount may be slow`;
     }
     case "running":
+      return lastAttempt?.message;
     case "succeeded":
       return undefined;
   }

@@ -8,7 +8,8 @@ export interface CheckedDestination extends Destination {
   readonly helpIfIncomplete: () => string | undefined;
 }
 
-const IF_CUT = "to keep all of a long output, write it to a volume claim or a host folder";
+const IF_CUT =
+  "output that must be complete is safer if the Job writes it to a volume claim or a host folder";
 const IF_BINARY =
   "output is stored as UTF-8, and U+FFFD stands for a NUL or any other byte that is not text: " +
   "pipe it through base64 or iconv in the Job, or write it to a volume claim or a host folder";

@@ -5,6 +5,7 @@ import { findJob } from "../jobs/lookup.ts";
 import { cancelJob } from "../jobs/manage.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { nameOf } from "../model/job-spec.ts";
+import { requireStopped } from "../nodes/lost-tasks.ts";
 import {
   cronJobEvent,
   deleteCronJob,
@@ -34,6 +35,7 @@ export function callsOf(fleet: Fleet): DashboardOptions["calls"] {
       const namespace = namespaceOf(options);
       // A run whose Job is no longer kept is still found in the ledger.
       const job = await findJob(fleet, namespace, nameOrId);
+      if (job !== undefined) await requireStopped(fleet, job);
       const jobId = await calls.rerun(job?.id ?? nameOrId, options).catch(async (error) => {
         throw (job === undefined && (await refusalForStep(fleet, nameOrId))) || error;
       });

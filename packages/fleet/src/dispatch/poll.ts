@@ -3,9 +3,10 @@ import type { NodeRecord } from "../db/tables.ts";
 import { refusal } from "../errors/api-error.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { requireOwnAgent } from "../nodes/agents.ts";
+import { resumeLostTasks } from "../nodes/lost-tasks.ts";
 import { compareWithAgent } from "../nodes/modules.ts";
 import { declarationOf, requireNode, takesTasks, updateNode } from "../nodes/registry.ts";
-import { knownNodes, resumeLostTasks, sparesTasks } from "../nodes/replacement.ts";
+import { knownNodes, sparesTasks } from "../nodes/replacement.ts";
 import { stepSecretsOf } from "../nodes/step-secrets.ts";
 import { assignmentsOf } from "./assignments.ts";
 

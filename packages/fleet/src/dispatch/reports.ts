@@ -25,8 +25,8 @@ import { demandOf } from "../model/job-spec.ts";
 import { jobEvent } from "../model/job-views.ts";
 import { requireOwnAgent } from "../nodes/agents.ts";
 import { deadlinesUntil } from "../nodes/deadlines.ts";
+import { resumeLostTasks } from "../nodes/lost-tasks.ts";
 import { nodeEvent } from "../nodes/registry.ts";
-import { resumeLostTasks } from "../nodes/replacement.ts";
 import { noteClaimData } from "../resources/claims.ts";
 
 type TaskReport = Extract<Report, { kind: "task" }>;

@@ -1,3 +1,4 @@
+import { isTerminalTask } from "@mesh/jobs";
 import type { JobView, TaskView } from "@mesh/protocol";
 import { isActive, isDue, type JobFilter, type StoredJob } from "@mesh/scheduler/control-plane";
 import * as v from "valibot";
@@ -65,6 +66,7 @@ export async function readTasks(
   const waiting = page.items.map(({ record }) => record).filter((record) => isDue(record, now));
   const why = await whyWaiting(fleet, [...new Set(waiting.map(({ work }) => work))]);
   const turns = await turnsOf(fleet, page.items);
+  const silent = await silentNodes(fleet);
   const tails = await outputTails(
     fleet,
     page.items.flatMap(({ task }) => task?.id ?? []),
@@ -73,7 +75,8 @@ export async function readTasks(
     if (task === undefined) return [];
     const isPending = task.actualStatus === "pending";
     const turn = isPending && waitsForTurn(record) ? turns.get(record.scheduleUid) : undefined;
-    const message = turn ?? task.message ?? (isPending ? why.get(record.work)?.why : undefined);
+    const silence = isTerminalTask(task.actualStatus) ? undefined : silent.get(task.nodeId);
+    const message = turn ?? task.message ?? (isPending ? why.get(record.work)?.why : silence);
     const output = tails.get(task.id);
     return {
       namespace,
@@ -153,4 +156,13 @@ export async function readNodeTasks(
     return { namespace: record.namespace, jobName: nameOf(record), attempt: tasks.length, task };
   });
   return { ...page, items };
+}
+
+/** For each node without a lease, what that means for a task on it. */
+async function silentNodes({ database }: Fleet): Promise<ReadonlyMap<unknown, string>> {
+  const text = `select name from ${database.table("nodes")} where not is_ready`;
+  const rows = await database.run(text, []);
+  return new Map(
+    rows.map(({ name }) => [name, `its node ${name} sends no heartbeat; see mesh status`]),
+  );
 }

@@ -4,7 +4,7 @@ import type { NodeRecord } from "../db/tables.ts";
 import { consideringRestore } from "../jobs/restored.ts";
 import type { Fleet, Leases } from "../model/fleet.ts";
 import { specOfRecord } from "../model/job-spec.ts";
-import { type AssignedJob, deadlinesUntil } from "./deadlines.ts";
+import { type AssignedJob, deadlinesUntil, earliestDeadline } from "./deadlines.ts";
 import { nodeEvent } from "./registry.ts";
 import { sparesTasks, successorsOf } from "./replacement.ts";
 
@@ -160,14 +160,15 @@ async function failExpiredTasks(
     expired.flatMap((job) => {
       const successor = successors.get(job.record);
       if (successor === "sameNode") return deadlinesUntil(job, at);
-      return lossOf(job, at, successor === "none" ? STILL_RUNNING_NOTE : undefined);
+      const mayResume = successor === "none" && earliestDeadline(job.state, at) > at;
+      return lossOf(job, at, mayResume ? STILL_RUNNING_NOTE : undefined);
     }),
   );
   return Math.min(...placed.map(leftMsOf).filter((ms) => ms > 0));
 }
 
 const STILL_RUNNING_NOTE =
-  "if the node is only cut off, the attempt goes on, and the Job resumes when the node is back";
+  "if the node was only cut off and returns with the attempt, the Job resumes";
 
 /** The Job's own tolerance, or else the node's, in milliseconds. */
 function toleranceOf(job: StoredJob, nodeMs: number): number {

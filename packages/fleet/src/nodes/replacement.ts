@@ -5,14 +5,11 @@ import type { Instant } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
 import { isRetriedIfLost } from "@mesh/jobs/internal";
 import { type Capacity, type NodeState, placeTasks } from "@mesh/placement";
-import { isActive, keyText } from "@mesh/scheduler/control-plane";
+import type { StoredJob } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
-import { loadJobs } from "../jobs/lookup.ts";
 import type { Fleet, KnownNodes } from "../model/fleet.ts";
-import { parseTaskId } from "../model/job-ids.ts";
 import { demandOf } from "../model/job-spec.ts";
-import { jobEvent } from "../model/job-views.ts";
 import { taskOf } from "../placement/choose-nodes.ts";
 import { nodeStates } from "../placement/place.ts";
 import type { AssignedJob } from "./deadlines.ts";
@@ -33,7 +30,7 @@ export async function successorsOf(
   node: string,
   jobs: readonly AssignedJob[],
   knownVersion: Instant = Infinity,
-): Promise<ReadonlyMap<AssignedJob["record"], Successor>> {
+): Promise<ReadonlyMap<StoredJob, Successor>> {
   const now = fleet.scheduler.now();
   const retried = new Set(jobs.filter(({ state }) => isRetriedIfLost(state, now)));
   const exclusive = await exclusiveSchedules(
@@ -118,29 +115,4 @@ export async function newDescribedAt(
   // The version must rise, also if this server's clock is behind another's.
   const [now, { version }] = [fleet.scheduler.now(), await knownNodes(fleet)];
   return now < version ? version + 1 : now;
-}
-
-/** Resumes the Jobs that failed as lost although these tasks went on. Returns the tasks' ids. */
-export async function resumeLostTasks(
-  fleet: Fleet,
-  node: string,
-  taskIds: readonly string[],
-): Promise<readonly string[]> {
-  const tasks = taskIds.map((taskId) => ({ taskId, ...parseTaskId(taskId) }));
-  const records = await loadJobs(
-    fleet,
-    tasks.map(({ job }) => job),
-  );
-  const resumed: string[] = [];
-  for (const { taskId, job, index } of tasks) {
-    const record = records.get(keyText(job));
-    if (record === undefined || isActive(record)) continue;
-    // A Job that has given its name to a newer one was replaced by a person.
-    if (record.scheduleUid === undefined && record.id.includes(".")) continue;
-    if (!(await fleet.scheduler.jobs.resumeLost(record, { node, index }))) continue;
-    const text = `has not failed after all: its attempt went on at node ${node}`;
-    fleet.feed.emit(jobEvent(record, "attempt.resumed", text, { node }));
-    resumed.push(taskId);
-  }
-  return resumed;
 }

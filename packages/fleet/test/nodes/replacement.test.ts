@@ -2,11 +2,13 @@ import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import {
   type Bench,
+  eventTypes,
   HOUR,
   hostOf,
   IMAGE,
   MINUTE,
   nodeRequest,
+  refusalOf,
   SECOND,
   startBench,
   temporaryFolder,
@@ -85,8 +87,9 @@ describe("a task whose successor could run only on its lost node (S4)", () => {
     ["a retry", RETRY, undefined],
     ["the next run", {}, "Forbid"],
   ])("runs on instead of %s", async (_, spec, policy) => {
-    const { a, task, advance, state } = await running(spec, [], policy);
+    const { a, task, advance, state, mesh } = await running(spec, [], policy);
     await advance(20 * MINUTE);
+    expect((await mesh.tasks("default"))[0]?.message).toContain("node a sends no heartbeat");
     await a.beat();
     expect(await a.tasks()).toMatchObject([{ taskId: task.taskId, desiredStatus: "running" }]);
     await a.report(task.taskId, { status: "stopped", exitCode: 0 });
@@ -169,6 +172,14 @@ describe.each([undefined, "Allow"])("a Job that failed with its node, policy %s 
     if (policy) expect(await mesh.runs({ schedule: "s" })).toMatchObject([{ jobStatus: status }]);
   });
 
+  it("is rerun only once its node is removed", async () => {
+    const { task, mesh } = await lost();
+    const { error } = await refusalOf(mesh.rerun("default", task.jobId));
+    expect(error.code).toBe("job.maybe-running");
+    await mesh.removeNode("a");
+    expect((await mesh.rerun("default", task.jobId)).jobId).not.toBe(task.jobId);
+  });
+
   it("stays failed if its agent has stopped it, or another node names it", async () => {
     const { a, task, mesh, state } = await lost();
     const failed = await state();
@@ -205,4 +216,11 @@ it("a node that joins after the clock was set back is new to the other agents (S
   bench.clock.step(-HOUR);
   await hostOf(bench, "b").join();
   expect((await bench.mesh.poll({ node: "a" })).nodesVersion).toBeGreaterThan(nodesVersion);
+});
+
+it("an event names a task that is stopped because the server lacks its Job (S4)", async () => {
+  const bench = await running({}, []);
+  await bench.mesh.poll({ node: "a", liveTasks: [bench.task.taskId, "default.gone.abc-1"] });
+  await bench.settle();
+  expect((await eventTypes(bench)).filter((type) => type === "node.task-unknown")).toHaveLength(1);
 });

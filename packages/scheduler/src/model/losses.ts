@@ -64,5 +64,8 @@ function explainNoRetry(state: WorkState): string {
   const task = currentTask(state);
   const isByRule = ruleFor(state.job.spec, task)?.action === "Fail";
   if (isByRule) return "its failurePolicy says not to retry";
+  // The result of such an attempt is not known, as after a restore.
+  if (task.failureReason === "unknown" || task.failureReason === "nodeLost")
+    return "a retry could repeat its work";
   return task.nodeId === undefined ? "a dependency did not succeed" : "its error is permanent";
 }
