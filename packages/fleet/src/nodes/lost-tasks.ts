@@ -39,7 +39,7 @@ export async function resumeLostTasks(
   return resumed;
 }
 
-/** Refuses to repeat a Job that failed with its lost node, while its attempt may still run there. */
+/** Refuses to repeat a Job that failed with its lost node while its attempt may still run. */
 export async function requireStopped(fleet: Fleet, record: StoredJob): Promise<void> {
   const state = stateOf(record);
   const { nodeId = "", failureReason } = state?.tasks.at(-1) ?? {};
