@@ -2,6 +2,7 @@
 // imports it bundles a copy, so nothing here may keep state or throw this package's error classes.
 
 export { awaitsFirstStart, rescheduleJob } from "./lifecycle/reschedule.ts";
+export { withoutCancellation, withoutLoss } from "./lifecycle/undo-ending.ts";
 export { firstStartsOf } from "./model/job.ts";
 export {
   backoffLimitOf,
@@ -45,8 +46,6 @@ export {
   isRetriedIfLost,
   lateSuccess,
   placeInQueue,
-  withoutCancellation,
-  withoutLoss,
 } from "./queries/lost-attempts.ts";
 export { budgetOf, isCurrentRound, type Round, roundOf } from "./queries/rounds.ts";
 export { decideStart } from "./queries/start.ts";

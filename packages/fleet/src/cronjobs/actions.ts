@@ -1,11 +1,11 @@
 import { triggerName } from "@mesh/concurrency/internal";
 import { type DashboardOptions, randomId } from "@mesh/scheduler/control-plane";
 import { refusalForStep } from "../admission/declared-containers.ts";
-import { findJob } from "../jobs/lookup.ts";
 import { cancelJob } from "../jobs/manage.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { nameOf } from "../model/job-spec.ts";
 import { requireStopped } from "../nodes/lost-tasks.ts";
+import { findJob } from "../resources/job-lookup.ts";
 import {
   cronJobEvent,
   deleteCronJob,

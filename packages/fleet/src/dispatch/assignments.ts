@@ -3,7 +3,6 @@ import { isPastStartDeadline } from "@mesh/jobs/internal";
 import { HEARTBEAT_MS, type TaskAssignment } from "@mesh/protocol";
 import { factsOf, type StoredJob, type WorkState } from "@mesh/scheduler/control-plane";
 import type { NodeRecord } from "../db/tables.ts";
-import { isRestored } from "../jobs/restored.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, taskIdOf } from "../model/job-ids.ts";
 import { demandOf, nameOf, specOfRecord } from "../model/job-spec.ts";
@@ -11,6 +10,7 @@ import { originOf } from "../model/job-views.ts";
 import { limitsOf } from "../model/quantities.ts";
 import { earliestDeadline } from "../nodes/deadlines.ts";
 import { sparesTasks, successorsOf } from "../nodes/replacement.ts";
+import { isRestored } from "../nodes/restored-jobs.ts";
 import { useClaims } from "../resources/claims.ts";
 import { readSecrets } from "../resources/secrets.ts";
 

@@ -17,8 +17,6 @@ import {
 import { insertRows, unqualified } from "../db/rows.ts";
 import { CONTAINER_RUN } from "../db/tables.ts";
 import { storeReportedOutput } from "../jobs/logs.ts";
-import { jobsOfTasks } from "../jobs/lookup.ts";
-import { consideringRestore } from "../jobs/restored.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, parseTaskId } from "../model/job-ids.ts";
 import { demandOf } from "../model/job-spec.ts";
@@ -27,7 +25,9 @@ import { requireOwnAgent } from "../nodes/agents.ts";
 import { deadlinesUntil } from "../nodes/deadlines.ts";
 import { resumeLostTasks } from "../nodes/lost-tasks.ts";
 import { nodeEvent } from "../nodes/registry.ts";
+import { consideringRestore } from "../nodes/restored-jobs.ts";
 import { noteClaimData } from "../resources/claims.ts";
+import { jobsOfTasks } from "../resources/job-lookup.ts";
 
 type TaskReport = Extract<Report, { kind: "task" }>;
 type ContainerReport = Exclude<Report, TaskReport>;

@@ -15,9 +15,9 @@ import { nameOf } from "../model/job-spec.ts";
 import { jobView } from "../model/job-views.ts";
 import { requireNode } from "../nodes/registry.ts";
 import { whyWaiting } from "../placement/unschedulable.ts";
+import { findJob } from "../resources/job-lookup.ts";
 import { requireNamespace } from "../resources/namespaces.ts";
 import { outputTails } from "./logs.ts";
-import { findJob } from "./lookup.ts";
 
 const JOBS = pager("Jobs", v.object({ createdAt: keyNumber, id: keyString }));
 const TASKS = pager("tasks", v.object({ createdAt: keyNumber, id: keyString, attempt: keyNumber }));

@@ -8,7 +8,7 @@ import { refusal } from "../errors/api-error.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { parseTaskId } from "../model/job-ids.ts";
 import { OUTPUT_LIMITS, type OutputLimits } from "../model/settings.ts";
-import { jobsOfTasks, stateOf } from "./lookup.ts";
+import { jobsOfTasks, stateOf } from "../resources/job-lookup.ts";
 
 const limitsOf = ({ settings }: Fleet): OutputLimits => settings.output ?? OUTPUT_LIMITS;
 

@@ -21,10 +21,10 @@ import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, retiredIdOf } from "../model/job-ids.ts";
 import { demandOf, nameOf, newJob, specOfRecord } from "../model/job-spec.ts";
 import { jobEvent, jobView } from "../model/job-views.ts";
+import { findJob, stateOf } from "../resources/job-lookup.ts";
 import { requireNamespace } from "../resources/namespaces.ts";
 import { saveOwned } from "../resources/owned.ts";
 import { missingSecrets } from "../resources/secrets.ts";
-import { findJob, stateOf } from "./lookup.ts";
 
 async function requireJob(fleet: Fleet, namespace: string, nameOrId: string): Promise<StoredJob> {
   await requireNamespace(fleet, namespace);

@@ -11,7 +11,7 @@ import type { Fleet } from "../model/fleet.ts";
 import { parseTaskId } from "../model/job-ids.ts";
 import { OUTPUT_LIMITS } from "../model/settings.ts";
 import { latestContainerRuns } from "../nodes/latest-runs.ts";
-import { loadJobs } from "./lookup.ts";
+import { loadJobs } from "../resources/job-lookup.ts";
 
 const DAY = 86_400_000;
 /** How many runs are examined at a time, and lose their output in one transaction. */

@@ -153,3 +153,19 @@ export function demandOf(kind: string): Demand {
   demands.set(kind, demand);
   return demand;
 }
+
+/** A kind of work as placement sees it. */
+export const taskOf = ({
+  work,
+  request,
+  placement,
+  claims,
+  needs,
+  namespace,
+}: Demand & { work: string }) => ({
+  taskId: work,
+  request,
+  placement,
+  needs,
+  claims: claims.map((claim) => `${namespace}/${claim}`),
+});

@@ -1,12 +1,12 @@
 import { currentTask } from "@mesh/jobs";
 import type { JobTransition, StoredJob } from "@mesh/scheduler/control-plane";
 import type { NodeRecord } from "../db/tables.ts";
-import { consideringRestore } from "../jobs/restored.ts";
 import type { Fleet, Leases } from "../model/fleet.ts";
 import { specOfRecord } from "../model/job-spec.ts";
 import { type AssignedJob, deadlinesUntil, earliestDeadline } from "./deadlines.ts";
 import { nodeEvent } from "./registry.ts";
 import { sparesTasks, successorsOf } from "./replacement.ts";
+import { consideringRestore } from "./restored-jobs.ts";
 
 interface WatchedNode {
   readonly name: string;

@@ -2,11 +2,11 @@
 
 import { isActive, keyText, type StoredJob } from "@mesh/scheduler/control-plane";
 import { refusal } from "../errors/api-error.ts";
-import { loadJobs, stateOf } from "../jobs/lookup.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { parseTaskId } from "../model/job-ids.ts";
 import { nameOf } from "../model/job-spec.ts";
 import { jobEvent } from "../model/job-views.ts";
+import { loadJobs, stateOf } from "../resources/job-lookup.ts";
 import { findNode, nodeEvent } from "./registry.ts";
 import { sparesTasks, successorsOf } from "./replacement.ts";
 

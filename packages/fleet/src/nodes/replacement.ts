@@ -9,11 +9,10 @@ import type { StoredJob } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
 import type { Fleet, KnownNodes } from "../model/fleet.ts";
-import { demandOf } from "../model/job-spec.ts";
-import { taskOf } from "../placement/choose-nodes.ts";
-import { nodeStates } from "../placement/place.ts";
+import { demandOf, taskOf } from "../model/job-spec.ts";
 import type { AssignedJob } from "./deadlines.ts";
 import { listNodes } from "./registry.ts";
+import { statesOf } from "./states.ts";
 
 /** Where the work that follows a lost task could start. */
 export type Successor = "none" | "sameNode" | "otherNode";
@@ -82,7 +81,7 @@ export async function knownNodes(fleet: Fleet): Promise<KnownNodes> {
   if (fleet.knownNodes?.key === key) return fleet.knownNodes;
   const records = await listNodes(fleet);
   const used = { cpuMillicores: 0, memoryBytes: 0 };
-  const nodes = (await nodeStates(fleet, records, [])).map((state: NodeState, i) => ({
+  const nodes = (await statesOf(fleet, records)).map((state: NodeState, i) => ({
     state: { ...state, isReady: true, used, capacity: roundedUp(state.capacity) },
     describedAt: records[i]?.describedAt ?? 0,
   }));

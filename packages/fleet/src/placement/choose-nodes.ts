@@ -1,6 +1,6 @@
 import { type NodeState, type PendingTask, placeTasks } from "@mesh/placement";
 import { readJob, type StoredJob } from "@mesh/scheduler/control-plane";
-import { type Demand, demandOf } from "../model/job-spec.ts";
+import { demandOf, taskOf } from "../model/job-spec.ts";
 
 /** How long a retry waits for a node on which it has not failed, if that one is between polls. */
 const OTHER_NODE_MS = 2_000;
@@ -62,19 +62,3 @@ function retryOf(job: StoredJob): { avoid?: readonly string[]; dueAt: number } {
     return { dueAt: 0 };
   }
 }
-
-/** A kind of work as placement sees it. */
-export const taskOf = ({
-  work,
-  request,
-  placement,
-  claims,
-  needs,
-  namespace,
-}: Demand & { work: string }) => ({
-  taskId: work,
-  request,
-  placement,
-  needs,
-  claims: claims.map((claim) => `${namespace}/${claim}`),
-});

@@ -1,14 +1,12 @@
 import { type NodeState, placeTasks } from "@mesh/placement";
-import { ENGINE_LABEL } from "@mesh/protocol";
 import { keyText, type Row, type StoredJob } from "@mesh/scheduler/control-plane";
-import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf } from "../model/job-ids.ts";
-import { type Demand, demandOf } from "../model/job-spec.ts";
-import { needsMetBy } from "../model/needs.ts";
-import { listNodes, offersOf, takesTasks, usedByNode } from "../nodes/registry.ts";
-import { chooseNodes, taskOf } from "./choose-nodes.ts";
+import { type Demand, demandOf, taskOf } from "../model/job-spec.ts";
+import { listNodes, takesTasks } from "../nodes/registry.ts";
+import { statesOf } from "../nodes/states.ts";
+import { chooseNodes } from "./choose-nodes.ts";
 
 /** How many tasks get a node in one transaction. */
 const PAGE = 500;
@@ -79,26 +77,7 @@ export async function nodeStates(
   nodes: readonly NodeRecord[],
   demands: readonly (Demand & { readonly work: string })[],
 ): Promise<readonly NodeState[]> {
-  const used = await usedByNode(
-    fleet,
-    nodes.map(({ name }) => name),
-  );
-  const labelled = nodes.map((node) => ({ node, labels: labelsOf(node) }));
-  const hasRawExec = labelled.some(({ labels }) => isRawExec(labels));
-  const containerLabels = hasRawExec ? await labelsOfContainerNodes(fleet) : new Set<string>();
-  const states = labelled.map(({ node, labels }): NodeState => {
-    const { name, cpuMillicores, memoryBytes } = node;
-    const mustBeSelected = isRawExec(labels) && containerLabels.size > 0;
-    return {
-      nodeId: name,
-      isReady: takesTasks(node),
-      offers: needsMetBy(offersOf(node), labels),
-      labels,
-      ...(mustBeSelected && { selectors: selectorsOf(labels, containerLabels) }),
-      capacity: { cpuMillicores, memoryBytes },
-      used: used.get(name) ?? { cpuMillicores: 0, memoryBytes: 0 },
-    };
-  });
+  const states = await statesOf(fleet, nodes);
   const withClaims = demands.filter(({ claims }) => claims.length > 0);
   if (withClaims.length === 0) return states;
   const bound = await bindClaims(fleet, withClaims, states);
@@ -113,31 +92,6 @@ export async function nodeStates(
     used: none,
   }));
   return withBoundClaims([...states, ...others], bound);
-}
-
-type Labels = Readonly<Record<string, string>>;
-
-function labelsOf({ labels, engine }: Pick<NodeRecord, "labels" | "engine">): Labels {
-  return { ...readStored(labels, {}), [ENGINE_LABEL]: readStored(engine, { kind: "" }).kind };
-}
-
-const isRawExec = (labels: Labels): boolean => labels[ENGINE_LABEL] === "raw-exec";
-
-/** Each `key=value` of a container node. One that is down counts, so that its Jobs wait for it. */
-async function labelsOfContainerNodes({ database }: Fleet): Promise<ReadonlySet<string>> {
-  const rows = await database.run(`select labels, engine from ${database.table("nodes")}`, []);
-  const all = rows.map((row) => labelsOf({ labels: `${row.labels}`, engine: `${row.engine}` }));
-  const pairs = all.filter((labels) => !isRawExec(labels)).flatMap(Object.entries);
-  return new Set(pairs.map(([key, value]) => `${key}=${value}`));
-}
-
-/**
- * The labels that select a raw-exec node. One that it shares with a container node, such as a
- * zone, does not show that a Job is meant to run without its image.
- */
-function selectorsOf(labels: Labels, containerLabels: ReadonlySet<string>): readonly string[] {
-  const own = Object.keys(labels).filter((key) => !containerLabels.has(`${key}=${labels[key]}`));
-  return [...new Set([ENGINE_LABEL, ...own])];
 }
 
 function withBoundClaims(

@@ -1,11 +1,10 @@
 import { explainUnplaced, placeTasks, type UnplacedReason } from "@mesh/placement";
 import { unqualified } from "../db/rows.ts";
 import type { Fleet } from "../model/fleet.ts";
-import { demandOf } from "../model/job-spec.ts";
+import { demandOf, taskOf } from "../model/job-spec.ts";
 import { jobEvent } from "../model/job-views.ts";
 import { isWorking, listNodes } from "../nodes/registry.ts";
 import { deletingClaims } from "../resources/claims.ts";
-import { taskOf } from "./choose-nodes.ts";
 import { nodeStates, roomOfNamespaces } from "./place.ts";
 
 export interface Wait {

@@ -8,8 +8,8 @@ import {
   runKeysOf,
   type StoredJob,
 } from "@mesh/scheduler/control-plane";
-import { stateOf } from "../jobs/lookup.ts";
 import type { Fleet } from "../model/fleet.ts";
+import { stateOf } from "../resources/job-lookup.ts";
 import { alertOf, areSkipsNotified, type Incident, NOTIFIED_SKIPS } from "./alert-rule.ts";
 import { GRACE_MS, type Problem, since } from "./problem.ts";
 

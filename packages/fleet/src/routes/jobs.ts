@@ -40,7 +40,7 @@ import {
   readJobView,
   waitForAttempt,
 } from "../jobs/manage.ts";
-import { previewPrune, prune } from "../resources/prune.ts";
+import { previewPrune, prune } from "./prune.ts";
 
 interface InNamespace {
   Params: { ns: string };

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import type { TaskReport } from "@mesh/protocol";
 import { describe, expect, it } from "vitest";
-import { holdRestoredJobs } from "../../src/jobs/restored.ts";
+import { holdRestoredJobs } from "../../src/nodes/restored-jobs.ts";
 import {
   advanceWith,
   type Bench,

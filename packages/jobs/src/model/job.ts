@@ -293,3 +293,8 @@ export function withTask<S extends JobPolicy>(
   tasks[tasks.length - 1] = task;
   return { v: 1, job, tasks };
 }
+
+/** Whether the attempt ended because its worker or node disappeared. */
+export function isLost(task: Task | undefined): task is Task {
+  return task?.failureReason === "nodeLost";
+}

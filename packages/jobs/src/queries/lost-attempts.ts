@@ -1,16 +1,14 @@
 import { checkObject, checkString, checkTime, type Instant } from "@mesh/input";
-import { advanced, type Transition } from "../lifecycle/outcome.ts";
 import type { JobEvent } from "../model/event.ts";
 import {
   checkState,
   checkTask,
-  copyLiveTask,
   currentTask,
   type FailureReason,
+  isLost,
   isTerminalJob,
   type JobState,
   type Task,
-  withTask,
 } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
 import { attemptDeadlineOf } from "../policy/deadlines.ts";
@@ -43,19 +41,6 @@ export function lateSuccess(
   return { type: "taskReported", taskId: id, at, status: "stopped", exitCode: 0, message };
 }
 
-/**
- * The state to which a success is applied if it overrules the Job's cancellation: the Job runs its
- * current attempt again. Any Job that is not cancelled, or is deleted, is returned unchanged.
- */
-export function withoutCancellation<S extends JobPolicy>(state: JobState<S>): JobState<S> {
-  if (state.job.status !== "cancelled" || state.job.deletedAt !== undefined) return state;
-  const { completedAt: _completedAt, ...job } = state.job;
-  const task = copyLiveTask(currentTask(state));
-  task.actualStatus = "running";
-  task.desiredStatus = "running";
-  return withTask(state, { ...job, status: "running" }, task);
-}
-
 /** Whether a retry may follow if the current attempt is declared lost at `at` or later. */
 export function isRetriedIfLost({ job }: JobState<JobPolicy>, at: Instant): boolean {
   const isRetried = (failureReason: FailureReason): boolean =>
@@ -64,33 +49,6 @@ export function isRetriedIfLost({ job }: JobState<JobPolicy>, at: Instant): bool
   const mayTimeOut = job.spec.attemptDeadlineSeconds !== undefined;
   const isFollowed = isRetried("nodeLost") || (mayTimeOut && isRetried("deadlineExceeded"));
   return isFollowed && !isTerminalJob(job.status);
-}
-
-/**
- * Undoes the failure of a Job whose last attempt was declared lost, and went on after all. The Job
- * is as it was before the loss. `undefined` if the Job has ended in another way, or is deleted.
- * An attempt that a restore has failed without knowing its node counts as lost, and gets `nodeId`.
- */
-export function withoutLoss<S extends JobPolicy>(
-  state: JobState<S>,
-  nodeId: string,
-): Transition<S> | undefined {
-  const { reason: _reason, completedAt: _completedAt, lastExitCode: _code, ...job } = state.job;
-  const lost = currentTask(state);
-  const mayResume = job.status === "failed" && job.deletedAt === undefined;
-  const isUnplaced = lost.failureReason === "unknown" && lost.nodeId === undefined;
-  if (!mayResume || !(isUnplaced || isLost(lost)) || lost.desiredStatus === "removed")
-    return undefined;
-  const hasStarted = lost.startedAt !== undefined;
-  const updatedAt = lost.startedAt ?? lost.createdAt;
-  const task = copyLiveTask(lost);
-  task.actualStatus = hasStarted ? "running" : "assigned";
-  task.nodeId = nodeId;
-  task.updatedAt = updatedAt;
-  const lastExitCode = state.tasks.at(-2)?.exitCode;
-  const before = { updatedAt, ...(lastExitCode !== undefined && { lastExitCode }) };
-  const status = hasStarted ? "running" : "pending";
-  return advanced(withTask(state, { ...job, ...before, status }, task));
 }
 
 /**
@@ -188,8 +146,4 @@ export function isLossTimeout(state: JobState<JobPolicy>, at: Instant): boolean 
 function durationOf(task: Task): number {
   checkTask(task);
   return task.updatedAt - (task.startedAt ?? task.createdAt);
-}
-
-function isLost(task: Task | undefined): task is Task {
-  return task?.failureReason === "nodeLost";
 }

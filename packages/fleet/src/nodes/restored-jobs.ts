@@ -4,8 +4,8 @@
 import { currentTask, type JobEvent } from "@mesh/jobs";
 import { factsOf, type JobTransition } from "@mesh/scheduler/control-plane";
 import type { Fleet } from "../model/fleet.ts";
-import type { AssignedJob } from "../nodes/deadlines.ts";
-import { stateOf } from "./lookup.ts";
+import { stateOf } from "../resources/job-lookup.ts";
+import type { AssignedJob } from "./deadlines.ts";
 
 const PAGE = 500;
 

@@ -4,12 +4,12 @@ import type { Deletion, PruneAnswer, PruneOptions } from "@mesh/protocol";
 import { isActive } from "@mesh/scheduler/control-plane";
 import { cronJobEvent, deletionOf } from "../cronjobs/manage.ts";
 import { refusal } from "../errors/api-error.ts";
-import { findJob, stateOf } from "../jobs/lookup.ts";
 import { deleteJob } from "../jobs/manage.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { deleteModule, readModule } from "../nodes/modules.ts";
-import { requireNamespace } from "./namespaces.ts";
-import { forgetOwned, listOwned, type Owned } from "./owned.ts";
+import { findJob, stateOf } from "../resources/job-lookup.ts";
+import { requireNamespace } from "../resources/namespaces.ts";
+import { forgetOwned, listOwned, type Owned } from "../resources/owned.ts";
 
 /** What a prune does. */
 interface Plan {
