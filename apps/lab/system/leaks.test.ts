@@ -108,6 +108,7 @@ async function startWork(world: World, signals: string): Promise<Record<string, 
   return {
     modules: { ...module, resources: resources.slice(0, 1) },
     cronjobs: { ...cronJob, schedule: "0 4 * * *" },
+    jobs: { kind: "Job", ...jobTemplate, command: shell("exit 4") },
   };
 }
 
@@ -154,8 +155,11 @@ async function responsesToReader(
         .filter((one) => one.in === "query" && (one.required || one.name === "preview"))
         .map(({ name }) => `${name}=${values[name]}`);
       const isPreview = query.includes("preview=true");
-      const body = isPreview ? manifests[template.split("/").at(-2) ?? ""] : undefined;
       for (const path of expand(template)) {
+        const [kind = "", name] = path.split("/").slice(-2);
+        const body = isPreview
+          ? { ...manifests[kind], ...(kind === "jobs" && { name }) }
+          : undefined;
         const url = `${operator.MESH_SERVER}${path}?${query.join("&")}`;
         const { status, text } = await sendAsReader(method, url, body);
         // A request that fails would make the search pointless.
