@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type JobTemplate, type Manifest, parseManifest } from "@mesh/declaration";
-import { type KubernetesObject, type KubernetesOptions, toKubernetes } from "@mesh/kubernetes";
+import { toKubernetes } from "@mesh/kubernetes";
 import { beforeAll, describe, expect, it, vi } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
 import { mesh } from "../test/support/mesh.ts";
@@ -17,12 +17,6 @@ const WAIT = { timeout: 90_000, interval: 2_000 };
 interface Stored {
   readonly kind: string;
   readonly metadata: { name: string; namespace: string; uid: string; generation?: number };
-}
-
-interface ReleasedExport {
-  readonly manifest: unknown;
-  readonly options: KubernetesOptions;
-  readonly objects: readonly KubernetesObject[];
 }
 
 describe.skipIf(etcd === "" || serverBin === "")("a Kubernetes control plane", () => {
@@ -92,31 +86,6 @@ describe.skipIf(etcd === "" || serverBin === "")("a Kubernetes control plane", (
     for (const one of workloads) expect(JSON.stringify(one)).toContain('{"name":"CHANGED"');
   });
 
-  it("takes today's exports over those of 531be66c, and creates no Job again", () => {
-    const path = join(ROOT, "packages/kubernetes/test/cases/exports-531be66c.jsonl");
-    const lines = readFileSync(path, "utf8").trimEnd().split("\n");
-    const released = lines.map((line): ReleasedExport => JSON.parse(line));
-    createNamespaces(released.map((_, index) => `released-${index}`));
-    const placed = (objectsOf: (one: ReleasedExport) => readonly KubernetesObject[]): string =>
-      listOf(
-        released.flatMap((one, index) =>
-          objectsOf(one).map((object) => ({
-            ...object,
-            metadata: { ...object.metadata, namespace: `released-${index}` },
-          })),
-        ),
-      );
-    const old = placed(({ objects }) => objects);
-    const next = placed(
-      ({ manifest, options }) => toKubernetes(parseManifest(manifest), options).objects,
-    );
-    const uidsAfter = (text: string): string =>
-      cluster.kubectl(["apply", "-f", "-", "-o", "jsonpath={.items[*].metadata.uid}"], text);
-    const uids = uidsAfter(old);
-    expect(uids.split(" ")).toHaveLength(released.flatMap(({ objects }) => objects).length);
-    expect(uidsAfter(next)).toBe(uids);
-  });
-
   it("stores a fractional amount and a failure in a form that the import reads", async () => {
     const containers = [{ name: "a", image: IMAGE, resources: { limits: { memory: "1.2Gi" } } }];
     const spec = {
@@ -151,7 +120,7 @@ async function render(manifest: Manifest, namespace: string): Promise<string> {
   const claims = (manifest.kind === "Module" ? manifest.resources : []).flatMap((one) =>
     one.type === "directory" ? ["--claim", `${one.path}=data`] : [],
   );
-  const accepted = ["no-equal", "gate", "immutable"].map((code) => `--accept=kubernetes.${code}`);
+  const accepted = ["no-equal", "gate"].map((code) => `--accept=kubernetes.${code}`);
   const flags = ["-n", namespace, "--user", "1000:1000", ...claims, ...accepted];
   const stdin = JSON.stringify(manifest);
   const ran = await mesh(["render", "--to", "kubernetes", "-", ...flags], { stdin });

@@ -33,12 +33,7 @@ export function cronJobObject(
       ...historyOf(reporter, manifest),
       jobTemplate: {
         metadata: { labels: { ...LABELS, "app.kubernetes.io/name": name } },
-        spec: jobSpec(
-          reporter,
-          ["jobTemplate"],
-          { name, user, isImmutable: false },
-          manifest.jobTemplate,
-        ),
+        spec: jobSpec(reporter, ["jobTemplate"], { name, user }, manifest.jobTemplate),
       },
     },
   };

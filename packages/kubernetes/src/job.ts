@@ -1,6 +1,5 @@
 import { type JobManifest, type JobTemplate, parseImageReference } from "@mesh/declaration";
 import { backoffLimitOf, withDefaultRequests } from "@mesh/jobs/internal";
-import { mayCorrect } from "./immutable.ts";
 import { checkMounts } from "./mounts.ts";
 import {
   fieldVariable,
@@ -21,8 +20,6 @@ type FailureRule = FailurePolicy["rules"][number];
 interface Owner {
   readonly name: string;
   readonly user: PodUser | undefined;
-  /** True for a one-off Job: Kubernetes refuses a change to its pod template. */
-  readonly isImmutable: boolean;
 }
 
 /** The label that Mesh's agents set on their nodes. */
@@ -39,7 +36,7 @@ export function jobObject(
     apiVersion: "batch/v1",
     kind: "Job",
     metadata: { name, labels: { ...LABELS, "app.kubernetes.io/name": name } },
-    spec: jobSpec(reporter, [], { name, user, isImmutable: true }, manifest),
+    spec: jobSpec(reporter, [], { name, user }, manifest),
   };
 }
 
@@ -125,7 +122,7 @@ function workOf(reporter: Reporter, path: Path, owner: Owner, template: JobTempl
   warnOfEngine(reporter, path, template);
   checkSecrets(reporter, path, template);
   const secretFiles = secretVolume(template);
-  const storage = [secretFiles, ...claimVolumes(reporter, path, owner, template)];
+  const storage = [secretFiles, ...claimVolumes(reporter, path, template)];
   const present = storage.filter((one) => one !== undefined);
   checkMounts(reporter, [...path, "volumeClaims"], present);
   return {
@@ -153,18 +150,11 @@ function workOf(reporter: Reporter, path: Path, owner: Owner, template: JobTempl
   };
 }
 
-function userOf(reporter: Reporter, path: Path, { user, isImmutable }: Owner): PodUser | undefined {
-  const code = "kubernetes.account";
-  const effect = "runs as the image's user, often root, and a restricted namespace rejects it";
-  if (user !== undefined) {
-    const message = `--user is not applied to a one-off Job: its pod ${effect}`;
-    return mayCorrect(reporter, isImmutable, { code, path, message }) ? user : undefined;
-  }
-  const accept = " --accept kubernetes.immutable, unless the Job already exists";
-  const flags = `--user UID:GID${isImmutable ? accept : ""}`;
-  reporter.warn(code, path, {
-    message: `the pod ${effect}`,
-    help: `give a user id and group id: ${flags}`,
+function userOf(reporter: Reporter, path: Path, { user }: Owner): PodUser | undefined {
+  if (user !== undefined) return user;
+  reporter.warn("kubernetes.account", path, {
+    message: "the pod runs as the image's user, often root, and a restricted namespace rejects it",
+    help: "give a user id and group id: --user UID:GID",
   });
   return undefined;
 }
@@ -218,27 +208,20 @@ function secretVolume({ secrets = [] }: JobTemplate): Storage | undefined {
   };
 }
 
+/** The mounts of claims. Each claim is one volume, because two can keep a pod from starting. */
 function claimVolumes(
   reporter: Reporter,
   path: Path,
-  { isImmutable }: Owner,
   { volumeClaims = [] }: JobTemplate,
 ): readonly Storage[] {
   return volumeClaims.map(({ claim, target, readOnly = false }, index) => {
-    const place = [...path, "volumeClaims", index];
     const first = volumeClaims.findIndex((one) => one.claim === claim);
-    const mount = { name: `claim-${index}`, mountPath: target, readOnly };
-    if (first === index) {
-      reporter.warn("kubernetes.claim", place, {
-        message: `a PersistentVolumeClaim ${claim} must exist in the namespace`,
-        help: "create it first: Kubernetes does not create it on first use",
-      });
-    } else {
-      const message = `the claim ${claim} becomes two volumes, which can make the pod hang`;
-      if (mayCorrect(reporter, isImmutable, { code: "kubernetes.claim", path: place, message })) {
-        return { mount: { ...mount, name: `claim-${first}` } };
-      }
-    }
+    const mount = { name: `claim-${first}`, mountPath: target, readOnly };
+    if (first !== index) return { mount };
+    reporter.warn("kubernetes.claim", [...path, "volumeClaims", index], {
+      message: `a PersistentVolumeClaim ${claim} must exist in the namespace`,
+      help: "create it first: Kubernetes does not create it on first use",
+    });
     return { volume: { name: mount.name, persistentVolumeClaim: { claimName: claim } }, mount };
   });
 }

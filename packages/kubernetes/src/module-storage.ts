@@ -1,11 +1,4 @@
-import {
-  type ContainerResource,
-  containerKind,
-  type FileResource,
-  type ModuleManifest,
-  type Volume,
-} from "@mesh/declaration";
-import { mayCorrect } from "./immutable.ts";
+import type { ContainerResource, FileResource, ModuleManifest, Volume } from "@mesh/declaration";
 import { checkSubdomain } from "./job.ts";
 import { checkMounts } from "./mounts.ts";
 import type { Reporter } from "./reporter.ts";
@@ -35,7 +28,6 @@ export function mountsOf(
   container: ContainerResource,
   claims: Readonly<Record<string, string>>,
 ): readonly Storage[] {
-  const isImmutable = containerKind(container) === "runOnce";
   const storage: Storage[] = [];
   const added = new Set<string>();
   const add = (name: string, volume: object, mount: Storage["mount"]): void => {
@@ -44,21 +36,13 @@ export function mountsOf(
   };
   const configMap = {
     name: `${manifest.module}-files`,
-    ...fileModes(reporter, path, manifest, container),
+    ...fileModes(manifest, container),
   };
   for (const [index, volume] of (container.volumes ?? []).entries()) {
     const place = [...path, "volumes", index];
-    let files = filesAt(manifest, volume.source);
-    let claim = claimFor(manifest, volume.source, claims);
+    const files = filesAt(manifest, volume.source);
     const isFile = files[0]?.suffix === "";
-    if (isFile && claim !== undefined) {
-      const message = `${volume.target} is mounted from the claim, and lacks the file's content`;
-      if (mayCorrect(reporter, isImmutable, { code: "kubernetes.file", path: place, message })) {
-        claim = undefined;
-      } else {
-        files = [];
-      }
-    }
+    const claim = isFile ? undefined : claimFor(manifest, volume.source, claims);
     if (claim !== undefined) {
       const { name, subPath } = claim;
       checkSubdomain(reporter, [...place, "source"], name, "a PersistentVolumeClaim");
@@ -131,20 +115,13 @@ function modeOf(mode = "0640"): number {
 
 /** The `items` of the ConfigMap's volume, if the container mounts an executable file. */
 function fileModes(
-  reporter: Reporter,
-  path: Path,
   manifest: ModuleManifest,
   container: ContainerResource,
 ): { items?: readonly object[] } {
   const files = (container.volumes ?? []).flatMap(({ source }) => filesAt(manifest, source));
   const modes = new Map(files.map(({ key, mode }) => [key, mode]));
   if (![...modes.values()].includes(EXECUTABLE)) return {};
-  const isCorrected = mayCorrect(reporter, containerKind(container) === "runOnce", {
-    code: "kubernetes.file",
-    path: [...path, "volumes"],
-    message: "the files of a run-once step have the mode 0644, so it cannot execute them",
-  });
-  return isCorrected ? { items: [...modes].map(([key, mode]) => ({ key, path: key, mode })) } : {};
+  return { items: [...modes].map(([key, mode]) => ({ key, path: key, mode })) };
 }
 
 function isInDirectory(path: string, directory: string): boolean {

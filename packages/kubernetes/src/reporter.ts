@@ -17,7 +17,6 @@ export type KubernetesCode =
   | "kubernetes.file"
   | "kubernetes.gate"
   | "kubernetes.history"
-  | "kubernetes.immutable"
   | "kubernetes.manifest"
   | "kubernetes.name"
   | "kubernetes.no-equal"

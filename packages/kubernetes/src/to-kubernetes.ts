@@ -9,14 +9,11 @@ import { createReporter, type Reporter } from "./reporter.ts";
 export interface KubernetesOptions {
   /** The namespace of all objects. If absent, the objects have none. */
   readonly namespace?: string | undefined;
-  /** The ids that pods run as. For a one-off Job, `accept` must have `kubernetes.immutable`. */
+  /** The ids that pods run as. */
   readonly user?: PodUser | undefined;
   /** The name of a PersistentVolumeClaim for each directory of a module, by its path. */
   readonly claims?: Readonly<Record<string, string>> | undefined;
-  /**
-   * Codes of errors that you accept, such as `kubernetes.and-days`. They become warnings.
-   * `kubernetes.immutable` instead allows corrections that change a Job's pod template.
-   */
+  /** Codes of errors that you accept, such as `kubernetes.and-days`. They become warnings. */
   readonly accept?: readonly string[] | undefined;
 }
 

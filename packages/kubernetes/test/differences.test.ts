@@ -5,7 +5,6 @@ import { at, container, cronJob, IMAGE, job, module, only, reported } from "./ma
 import { validate } from "./schemas.ts";
 
 const user = { uid: 1000, gid: 1000 };
-const accept = ["kubernetes.immutable"];
 
 function podOf(manifest: Manifest, options?: KubernetesOptions): unknown {
   const object = toKubernetes(manifest, options).objects.at(-1);
@@ -38,14 +37,10 @@ describe("the starting deadline", () => {
 });
 
 describe("a Job's pod", () => {
-  it("runs as the given user, or there is a warning", () => {
+  it("runs as the given user", () => {
     const asUser = { securityContext: { runAsUser: 1000, runAsNonRoot: true } };
     expect(podOf(cronJob(), { user })).toMatchObject(asUser);
-    expect(podOf(job(), { user, accept })).toMatchObject(asUser);
-    expect(said(cronJob(), { user }) + said(job(), { user, accept })).not.toContain("root");
-    expect(said(cronJob())).toContain("often root");
-    expect(said(job())).toContain("often root");
-    expect(said(job(), { user })).toMatch(/--user is not applied.*--accept kubernetes.immutable/);
+    expect(podOf(job(), { user })).toMatchObject(asUser);
   });
 
   it("is reported as Pending if it requires an engine", () => {
@@ -62,8 +57,7 @@ describe("a Job's pod", () => {
       containers: [{ volumeMounts: [{ name: "claim-0" }, { name: "claim-0", mountPath: "/b" }] }],
     };
     expect(podOf(cronJob({ jobTemplate: { image: IMAGE, volumeClaims } }))).toMatchObject(shared);
-    expect(podOf(job({ volumeClaims }), { accept })).toMatchObject(shared);
-    expect(said(job({ volumeClaims }))).toContain("becomes two volumes");
+    expect(podOf(job({ volumeClaims }))).toMatchObject(shared);
   });
 });
 
@@ -84,13 +78,9 @@ describe("a module's container", () => {
       { key: "file-0", path: "file-0", mode: 0o644 },
       { key: "file-1", path: "file-1", mode: 0o755 },
     ];
-    for (const pod of [mounting({}), mounting(scheduled)].map((one) => podOf(one))) {
-      expect(pod).toMatchObject({ volumes: [{ configMap: { items } }] });
+    for (const kind of [{}, scheduled, once]) {
+      expect(podOf(mounting(kind))).toMatchObject({ volumes: [{ configMap: { items } }] });
     }
-    expect(podOf(mounting(once), { accept })).toMatchObject({
-      volumes: [{ configMap: { items } }],
-    });
-    expect(said(mounting(once))).toContain("cannot execute");
   });
 
   it("can mount one file, also from a directory that has a claim", () => {
@@ -98,8 +88,10 @@ describe("a module's container", () => {
     const volumeMounts = [{ name: "files", mountPath: "/opt/x", subPath: "file-0" }];
     const file = `${HOME}/a.ini`;
     expect(podOf(mounting(once, file))).toMatchObject({ containers: [{ volumeMounts }] });
-    expect(podOf(mounting({}, file), { claims })).toMatchObject({ containers: [{ volumeMounts }] });
-    expect(said(mounting(once, file), { claims })).toContain("lacks the file's content");
+    for (const kind of [{}, once]) {
+      const pod = podOf(mounting(kind, file), { claims });
+      expect(pod).toMatchObject({ containers: [{ volumeMounts }] });
+    }
   });
 
   it.each([

@@ -56,6 +56,11 @@ resources:
     expect((await render(module, "--user", "joe")).err).toContain('"joe" is not UID:GID');
   });
 
+  it("ignores an accepted code that it never reports", async () => {
+    const plain = await render(report("0 9 * * *"));
+    expect(await render(report("0 9 * * *"), "--accept", "kubernetes.immutable")).toEqual(plain);
+  });
+
   it("asks for the system, and knows only Kubernetes", async () => {
     expect(await mesh(["render", "-"])).toMatchObject({ exitCode: 2, out: "" });
     expect((await mesh(["render", "--to", "nomad", "-"])).err).toContain("choices are kubernetes");
