@@ -1,15 +1,9 @@
 import type { ContainerResource, FileResource, ModuleManifest, Volume } from "@mesh/declaration";
-import { checkSubdomain } from "./job.ts";
-import { checkMounts } from "./mounts.ts";
+import { checkMounts, type Storage } from "./mounts.ts";
+import { checkSubdomain } from "./names.ts";
 import type { Reporter } from "./reporter.ts";
 
 type Path = readonly (string | number)[];
-
-/** A mount in a container. If several mounts use the same volume, only the first one has it. */
-export interface Storage {
-  readonly volume?: object;
-  readonly mount: { readonly name: string; readonly mountPath: string };
-}
 
 /** The name of the volume for the module's ConfigMap. */
 export const FILES_VOLUME = "files";
@@ -77,39 +71,8 @@ export function mountsOf(
   return storage;
 }
 
-/** Warns of the directories, files and modes that a host creates and Kubernetes does not. */
-export function warnOfHostPaths(reporter: Reporter, { resources }: ModuleManifest): void {
-  const sources = resources.flatMap((one) =>
-    one.type === "container" ? (one.volumes ?? []).map(({ source }) => source) : [],
-  );
-  resources.forEach((resource, index) => {
-    if (resource.type === "container") return;
-    const { type, path, mode } = resource;
-    const code = type === "file" ? "kubernetes.file" : "kubernetes.volume";
-    const isMounted = sources.some((source) =>
-      type === "file" ? isInDirectory(path, source) : isInDirectory(source, path),
-    );
-    if (!isMounted) {
-      reporter.warn(code, ["resources", index, "path"], {
-        message: `Kubernetes does not create the ${type} ${path}, because no container mounts it`,
-        help: "if a container needs it, add it to its volumes",
-      });
-    } else if (mode !== undefined && type === "directory") {
-      reporter.warn(code, ["resources", index, "mode"], {
-        message: `the mode ${mode} is not exported: the volume decides the directory's mode`,
-        help: "if the container needs this mode, let it run chmod",
-      });
-    } else if (mode !== undefined && Number.parseInt(mode, 8) !== modeOf(mode)) {
-      reporter.warn(code, ["resources", index, "mode"], {
-        message: `the mode ${mode} becomes 0${modeOf(mode).toString(8)}, since root owns the file`,
-        help: "if a program requires a private file, let the container copy it first",
-      });
-    }
-  });
-}
-
 /** The mode of a file in a pod. Root owns the file there, so every user gets the owner's access. */
-function modeOf(mode = "0640"): number {
+export function modeOf(mode = "0640"): number {
   return (Number.parseInt(mode, 8) & 0o100) === 0 ? READABLE : EXECUTABLE;
 }
 
@@ -124,7 +87,7 @@ function fileModes(
   return { items: [...modes].map(([key, mode]) => ({ key, path: key, mode })) };
 }
 
-function isInDirectory(path: string, directory: string): boolean {
+export function isInDirectory(path: string, directory: string): boolean {
   return path === directory || path.startsWith(`${directory}/`);
 }
 

@@ -7,11 +7,14 @@ import {
   renderDeclaration,
 } from "@mesh/declaration";
 import { utf8Length } from "@mesh/input";
-import { cronText, warnOfSkip } from "./cron-job.ts";
-import { checkSecrets, secretVariables } from "./job.ts";
-import { FILES_VOLUME, mountsOf, type Storage, warnOfHostPaths } from "./module-storage.ts";
+import { warnOfSkip } from "./late-runs.ts";
+import { warnOfHostPaths } from "./module-paths.ts";
+import { FILES_VOLUME, mountsOf } from "./module-storage.ts";
+import type { Storage } from "./mounts.ts";
 import { fieldVariable, LABELS, type PodUser, podSpec, variable, type Work } from "./pod.ts";
 import type { Reporter } from "./reporter.ts";
+import { cronText } from "./schedule.ts";
+import { checkSecrets, secretVariables } from "./secrets.ts";
 
 type Path = readonly (string | number)[];
 

@@ -2,12 +2,14 @@ import type { Reporter } from "./reporter.ts";
 
 type Path = readonly (string | number)[];
 
+/** A mount in a container. If several mounts use the same volume, only the first one has it. */
+export interface Storage {
+  readonly volume?: object;
+  readonly mount: { readonly name: string; readonly mountPath: string; readonly readOnly: boolean };
+}
+
 /** Checks the mount paths of a container. Kubernetes allows no colon in them, and no path twice. */
-export function checkMounts(
-  reporter: Reporter,
-  path: Path,
-  storage: readonly { readonly mount: { readonly mountPath: string } }[],
-): void {
+export function checkMounts(reporter: Reporter, path: Path, storage: readonly Storage[]): void {
   const seen = new Set<string>();
   for (const { mountPath } of storage.map(({ mount }) => mount)) {
     if (mountPath.includes(":") || seen.has(mountPath)) {

@@ -2,6 +2,7 @@ import type { Diagnostic, Manifest } from "@mesh/declaration";
 import { cronJobObject } from "./cron-job.ts";
 import { jobObject } from "./job.ts";
 import { moduleObjects } from "./module.ts";
+import { checkNamespace } from "./names.ts";
 import type { PodUser } from "./pod.ts";
 import { createReporter, type Reporter } from "./reporter.ts";
 
@@ -57,15 +58,6 @@ export function toKubernetes(
     namespace === undefined ? object : { ...object, metadata: { ...object.metadata, namespace } },
   );
   return { objects: placed, diagnostics };
-}
-
-function checkNamespace(reporter: Reporter, namespace: string | undefined): void {
-  if (namespace === undefined || /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(namespace)) return;
-  reporter.fail("kubernetes.name", [], {
-    message: "a namespace in Kubernetes cannot have this name",
-    found: JSON.stringify(namespace),
-    help: "use at most 63 lower-case letters and digits, with hyphens between them",
-  });
 }
 
 function checkUser(user: PodUser | undefined): void {

@@ -1,0 +1,26 @@
+import type { JobTemplate } from "@mesh/declaration";
+import { checkSubdomain } from "./names.ts";
+import type { Work } from "./pod.ts";
+import type { Reporter } from "./reporter.ts";
+
+type Path = readonly (string | number)[];
+type WithSecrets = Pick<JobTemplate, "secrets">;
+
+/** The variables that a pod reads from Secrets. */
+export function secretVariables({ secrets = [] }: WithSecrets): Work["environment"] {
+  return secrets.flatMap(({ name, key = "value", env }) =>
+    env === undefined ? [] : { name: env, valueFrom: { secretKeyRef: { name, key } } },
+  );
+}
+
+/** Checks the names of the Secrets, and notes that each must exist. */
+export function checkSecrets(reporter: Reporter, path: Path, { secrets = [] }: WithSecrets): void {
+  secrets.forEach(({ name, key = "value" }, index) => {
+    const place = [...path, "secrets", index];
+    checkSubdomain(reporter, [...place, "name"], name, "a Secret");
+    reporter.warn("kubernetes.secret", place, {
+      message: `a Secret ${name} with the key ${key} must exist in the namespace`,
+      help: `kubectl create secret generic ${name} --from-file=${key}=<file>`,
+    });
+  });
+}
