@@ -92,8 +92,7 @@ function warnOfDelay(reporter: Reporter, path: Path, template: JobTemplate): voi
 }
 
 function workOf(reporter: Reporter, path: Path, owner: Owner, template: JobTemplate): Work {
-  const { name } = owner;
-  const user = userOf(reporter, path, owner);
+  const { name, user } = owner;
   reporter.warn("kubernetes.environment", path, {
     message: "MESH_ATTEMPT, MESH_SCHEDULED_AT and MESH_MISSED_* are not set in Kubernetes",
     help: "use MESH_RUN_ID, which is the same for every attempt of a run",
@@ -111,14 +110,7 @@ function workOf(reporter: Reporter, path: Path, owner: Owner, template: JobTempl
       help: "run all work in the foreground, or end the command with wait",
     });
   }
-  for (const field of ["hostFolders", "networks", "user"] as const) {
-    if (!template[field]?.length) continue;
-    const instead = field === "user" ? "runAsUser" : "a hostPath volume or a Service";
-    reporter.refuse("kubernetes.no-equal", [...path, field], {
-      message: `${field} names what a host's policy offers, and Kubernetes has no such policy`,
-      help: `remove ${field}, and add ${instead} to the exported Job`,
-    });
-  }
+  checkOffers(reporter, path, owner, template);
   warnOfEngine(reporter, path, template);
   checkSecrets(reporter, path, template);
   const storage = jobStorage(reporter, path, template);
@@ -148,13 +140,21 @@ function workOf(reporter: Reporter, path: Path, owner: Owner, template: JobTempl
   };
 }
 
-function userOf(reporter: Reporter, path: Path, { user }: Owner): PodUser | undefined {
-  if (user !== undefined) return user;
-  reporter.warn("kubernetes.account", path, {
-    message: "the pod runs as the image's user, often root, and a restricted namespace rejects it",
-    help: "give a user id and group id: --user UID:GID",
+/** Refuses the fields that name what a host's policy offers. */
+function checkOffers(reporter: Reporter, path: Path, owner: Owner, template: JobTemplate): void {
+  for (const field of ["hostFolders", "networks"] as const) {
+    if (!template[field]?.length) continue;
+    const instead = field === "hostFolders" ? "use volumeClaims" : "connect through a Service";
+    reporter.refuse("kubernetes.no-equal", [...path, field], {
+      message: `${field} names what a host's policy offers, and Kubernetes has no such policy`,
+      help: `remove ${field}, and ${instead} instead`,
+    });
+  }
+  if (template.user === undefined || owner.user !== undefined) return;
+  reporter.refuse("kubernetes.account", [...path, "user"], {
+    message: `only a host's policy has the ids of the user ${template.user}`,
+    help: "give them with --user UID:GID",
   });
-  return undefined;
 }
 
 function warnOfEngine(reporter: Reporter, path: Path, { placement = [] }: JobTemplate): void {

@@ -62,7 +62,6 @@ export function moduleObjects(
   });
   warnOfHostPaths(reporter, manifest);
   refuseSharedNames(reporter, containers);
-  warnOfAccount(reporter, options);
   refuseGates(reporter, resources);
   return [...objects, ...containers.map((part) => partObject(reporter, part))];
 }
@@ -262,14 +261,6 @@ function configMap(reporter: Reporter, module: string, files: readonly FileResou
     },
     data: Object.fromEntries(files.map(({ content }, index) => [`file-${index}`, content])),
   };
-}
-
-function warnOfAccount(reporter: Reporter, { user }: ModuleOptions): void {
-  if (user !== undefined) return;
-  reporter.warn("kubernetes.account", ["account"], {
-    message: "the cluster does not know the module's account: pods run as the user in the image",
-    help: "give a user id and group id: --user UID:GID",
-  });
 }
 
 /** Refuses a run-once container before others: Kubernetes starts them all at the same time. */

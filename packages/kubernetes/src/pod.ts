@@ -35,6 +35,9 @@ export type EnvironmentEntry =
 /** The taint of a node that the control plane cannot reach. */
 export const UNREACHABLE = "node.kubernetes.io/unreachable";
 
+/** The ids of `nonroot` in distroless images. Like Mesh, an export ignores the image's user. */
+const UNPRIVILEGED: PodUser = { uid: 65_532, gid: 65_532 };
+
 export const LABELS = { "app.kubernetes.io/managed-by": "mesh" } as const;
 
 /** Whether Mesh and Kubernetes pull the image again for every run if no policy is given. */
@@ -58,20 +61,17 @@ export function fieldVariable(name: string, fieldPath: string): EnvironmentEntry
  * privileges, no capabilities, only the default system calls, and no token for the cluster.
  */
 export function podSpec(work: Work, restartPolicy: "Never" | "Always"): object {
-  const { name, image, imagePullPolicy, environment, volumes, mounts, user, placement } = work;
+  const { name, image, imagePullPolicy, environment, volumes, mounts, placement } = work;
+  const { uid, gid } = work.user ?? UNPRIVILEGED;
   return {
     restartPolicy,
     automountServiceAccountToken: false,
     enableServiceLinks: false,
     securityContext: {
-      ...(user === undefined
-        ? {}
-        : {
-            runAsUser: user.uid,
-            runAsGroup: user.gid,
-            fsGroup: user.gid,
-            ...(user.uid === 0 ? {} : { runAsNonRoot: true }),
-          }),
+      runAsUser: uid,
+      runAsGroup: gid,
+      fsGroup: gid,
+      ...(uid === 0 ? {} : { runAsNonRoot: true }),
       seccompProfile: { type: "RuntimeDefault" },
     },
     ...affinity(placement),
@@ -82,7 +82,7 @@ export function podSpec(work: Work, restartPolicy: "Never" | "Always"): object {
         image,
         ...(imagePullPolicy === undefined ? {} : { imagePullPolicy }),
         ...commandLine(work),
-        env: environment,
+        env: withHome(environment),
         ...resourcesOf(work.resources),
         securityContext: {
           allowPrivilegeEscalation: false,
@@ -93,6 +93,12 @@ export function podSpec(work: Work, restartPolicy: "Never" | "Always"): object {
     ],
     ...(volumes.length === 0 ? {} : { volumes }),
   };
+}
+
+/** Mesh gives every container a writable home. A uid without an account would get `/`. */
+function withHome(environment: Work["environment"]): Work["environment"] {
+  const hasHome = environment.some(({ name }) => name === "HOME");
+  return hasHome ? environment : [variable("HOME", "/tmp"), ...environment];
 }
 
 /** Kubernetes ignores an empty `command`, so the arguments take an empty entrypoint's place. */

@@ -10,7 +10,7 @@ import { createReporter, type Reporter } from "./reporter.ts";
 export interface KubernetesOptions {
   /** The namespace of all objects. If absent, the objects have none. */
   readonly namespace?: string | undefined;
-  /** The ids that pods run as. */
+  /** The ids that pods run as, also for a manifest's `user`. Both are 65532 by default. */
   readonly user?: PodUser | undefined;
   /** The name of a PersistentVolumeClaim for each directory of a module, by its path. */
   readonly claims?: Readonly<Record<string, string>> | undefined;

@@ -1,21 +1,19 @@
-import type { Manifest } from "@mesh/declaration";
 import { describe, expect, it } from "vitest";
-import { fromKubernetes, type KubernetesOptions, toKubernetes } from "../src/index.ts";
-import { at, container, cronJob, IMAGE, job, module, only, reported } from "./manifests.ts";
-import { validate } from "./schemas.ts";
+import { fromKubernetes } from "../src/index.ts";
+import {
+  at,
+  container,
+  cronJob,
+  IMAGE,
+  job,
+  module,
+  only,
+  podOf,
+  reported,
+  said,
+} from "./manifests.ts";
 
 const user = { uid: 1000, gid: 1000 };
-
-function podOf(manifest: Manifest, options?: KubernetesOptions): unknown {
-  const object = toKubernetes(manifest, options).objects.at(-1);
-  if (object !== undefined) validate(object);
-  return at(at(object, "spec", "jobTemplate") ?? object, "spec", "template", "spec");
-}
-
-function said(manifest: Manifest, options?: KubernetesOptions): string {
-  const { diagnostics } = toKubernetes(manifest, options);
-  return diagnostics.map(({ message, help }) => `${message}; ${help}`).join("\n");
-}
 
 describe("the starting deadline", () => {
   it.each(["Allow", "Forbid", "Replace", "Skip"])("is never shortened under %s", (policy) => {
@@ -37,12 +35,6 @@ describe("the starting deadline", () => {
 });
 
 describe("a Job's pod", () => {
-  it("runs as the given user", () => {
-    const asUser = { securityContext: { runAsUser: 1000, runAsNonRoot: true } };
-    expect(podOf(cronJob(), { user })).toMatchObject(asUser);
-    expect(podOf(job(), { user })).toMatchObject(asUser);
-  });
-
   it("is reported as Pending if it requires an engine", () => {
     const on = (operator: string) =>
       said(job({ placement: [{ key: "mesh/engine", operator, value: "docker" }] }));

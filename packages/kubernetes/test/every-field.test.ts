@@ -47,7 +47,7 @@ const TEMPLATE: Changes = {
   "hostFolders.0.target": ["/a", "/b", FOLDER],
   "hostFolders.0.readOnly": [false, true, FOLDER],
   networks: [undefined, ["a"]],
-  user: [undefined, "a"],
+  user: "the option user gives its ids",
   backoffLimit: [1, 2],
   "backoff.kind": ["Constant", "Exponential", { backoff: { delaySeconds: 1 } }],
   "backoff.delaySeconds": [1, 2, BACKOFF],

@@ -1,5 +1,6 @@
 import { type Manifest, parseManifest } from "@mesh/declaration";
 import { type KubernetesObject, type KubernetesOptions, toKubernetes } from "../src/index.ts";
+import { validate } from "./schemas.ts";
 
 export const DIGEST = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 export const IMAGE = `ghcr.io/acme/kometa@sha256:${DIGEST}`;
@@ -39,6 +40,25 @@ export function reported(manifest: Manifest, options?: KubernetesOptions): reado
   return toKubernetes(manifest, options).diagnostics.map(
     ({ code, pointer, severity }) => `${severity === "error" ? "error " : ""}${code} ${pointer}`,
   );
+}
+
+/** The messages and help of all diagnostics. */
+export function said(manifest: Manifest, options?: KubernetesOptions): string {
+  const { diagnostics } = toKubernetes(manifest, options);
+  return diagnostics.map(({ message, help }) => `${message}; ${help}`).join("\n");
+}
+
+/** The pod template of the last object, which must satisfy the schemas of Kubernetes. */
+export function templateOf(manifest: Manifest, options?: KubernetesOptions): unknown {
+  const { objects, diagnostics } = toKubernetes(manifest, options);
+  const object = objects.at(-1);
+  if (object === undefined) throw new Error(JSON.stringify(diagnostics));
+  validate(object);
+  return at(at(object, "spec", "jobTemplate") ?? object, "spec", "template");
+}
+
+export function podOf(manifest: Manifest, options?: KubernetesOptions): unknown {
+  return at(templateOf(manifest, options), "spec");
 }
 
 /** The value at a path of an object. */

@@ -70,7 +70,7 @@ describe("toKubernetes", () => {
     );
   });
 
-  it.each([{ hostFolders: [{ name: "a", target: "/a" }] }, { networks: ["a"] }, { user: "a" }])(
+  it.each([{ hostFolders: [{ name: "a", target: "/a" }] }, { networks: ["a"] }])(
     "refuses %j instead of leaving it out",
     (offer) => {
       const { diagnostics } = toKubernetes({ kind: "Job", name: "j", image: "a:1", ...offer }, ALL);

@@ -43,13 +43,14 @@ describe("a Job", () => {
     const object = only(job({ environment: { TZ: "UTC" } }));
     const environment = at(object, ...POD, "containers", 0, "env") as { name: string }[];
     expect(environment.map(({ name }) => name)).toEqual([
+      "HOME",
       "TZ",
       "MESH_RUN_ID",
       "MESH_TASK_ID",
       "MESH_NAMESPACE",
       "MESH_NAME",
     ]);
-    expect(reported(job())).toEqual(["kubernetes.account ", "kubernetes.environment "]);
+    expect(reported(job())).toEqual(["kubernetes.environment "]);
   });
 
   it("places by labels, where not_equals is also true without the label", () => {
@@ -87,7 +88,6 @@ describe("a Job", () => {
       { secret: { name: "other", items: [{ key: "value", path: "other" }] } },
     ]);
     expect(reported(manifest)).toEqual([
-      "kubernetes.account ",
       "kubernetes.environment ",
       "kubernetes.secret /secrets/0",
       "kubernetes.secret /secrets/1",
@@ -135,7 +135,7 @@ describe("a failure policy", () => {
       { action: "FailJob", onExitCodes: { operator: "In", values: [7, 42] } },
       { action: "Count", onExitCodes: { operator: "NotIn", values: [3] } },
     ]);
-    expect(reported(manifest)).toEqual(["kubernetes.account ", "kubernetes.environment "]);
+    expect(reported(manifest)).toEqual(["kubernetes.environment "]);
   });
 
   it("by nodeLost is DisruptionTarget, and ignoring has no end there", () => {
@@ -147,7 +147,6 @@ describe("a failure policy", () => {
     expect(reported(manifest)).toEqual([
       "kubernetes.failure-policy /failurePolicy/rules/0",
       "kubernetes.failure-policy /failurePolicy/maxIgnored",
-      "kubernetes.account ",
       "kubernetes.environment ",
     ]);
   });
@@ -180,7 +179,6 @@ describe("a CronJob", () => {
     expect(at(object, ...JOB_SPEC)).toMatchObject({ backoffLimit: 0 });
     expect(reported(cronJob())).toEqual([
       "kubernetes.history /schedule",
-      "kubernetes.account /jobTemplate",
       "kubernetes.environment /jobTemplate",
     ]);
   });
@@ -350,17 +348,6 @@ describe("a module", () => {
       { name: "files", mountPath: "/config/config.yml", subPath: "file-0", readOnly: true },
     ]);
     expect(diagnostics.map(({ code }) => code)).toContain("kubernetes.file");
-  });
-
-  it("the account is the user that the caller gives", () => {
-    const object = only(module(container()), { user: { uid: 200_001, gid: 200_001 } });
-    expect(at(object, ...POD, "securityContext")).toMatchObject({
-      runAsUser: 200_001,
-      runAsGroup: 200_001,
-      fsGroup: 200_001,
-      runAsNonRoot: true,
-    });
-    expect(reported(module(container()))).toContain("kubernetes.account /account");
   });
 
   it("a name that is too long there is refused", () => {

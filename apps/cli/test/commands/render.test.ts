@@ -56,6 +56,12 @@ resources:
     expect((await render(module, "--user", "joe")).err).toContain('"joe" is not UID:GID');
   });
 
+  it("never runs a pod as the image's user", async () => {
+    const ran = await render(report("0 3 * * *"));
+    expect(ran.out).toContain("runAsUser: 65532");
+    expect(ran.out).toContain("runAsNonRoot: true");
+  });
+
   it("ignores an accepted code that it never reports", async () => {
     const plain = await render(report("0 9 * * *"));
     expect(await render(report("0 9 * * *"), "--accept", "kubernetes.immutable")).toEqual(plain);

@@ -36,7 +36,7 @@ export function addRenderCommand(program: Command, surroundings: Surroundings): 
     )
     .option("--accept <code>", "accept this difference; may be given several times", several, [])
     .option("--claim <path=claim>", "the volume claim for a module's directory", several, [])
-    .option("--user <uid:gid>", "the user and group that pods run as")
+    .option("--user <uid:gid>", "the user and group that pods run as (default: 65532:65532)")
     .addHelpText("after", renderExamples)
     .action(async (more: string[], options: RenderOptions, command: Command) => {
       const context = contextOf(command, surroundings);
