@@ -10,7 +10,7 @@ const report = (schedule: string) =>
 
 describe("mesh render --to kubernetes", () => {
   it("prints only objects, and beside them what differs", async () => {
-    const job = `name: other\nimage: ${image}\n`;
+    const job = `name: other\nimage: ${image}\nbackoffLimit: 1\n`;
     const ran = await render(`${report("0 9 * * 1-5")}---\n${job}`, "-n", "reports");
     expect(ran.exitCode).toBe(0);
     const objects = parseAllDocuments(ran.out).map((one) => one.toJS());
@@ -18,9 +18,10 @@ describe("mesh render --to kubernetes", () => {
       { kind: "CronJob", metadata: { name: "report", namespace: "reports" } },
       { kind: "Job", metadata: { name: "other", namespace: "reports" } },
     ]);
-    expect(ran.err).toContain("warning[kubernetes.history]: Kubernetes keeps only 3 successful");
+    expect(ran.err).toContain("note[kubernetes.history]: Kubernetes keeps only 3 successful");
     expect(ran.err).toContain("  at cronjob/report/schedule");
     expect(ran.err).toContain("  at job/other");
+    expect(ran.err).not.toContain("warning");
   });
 
   it("prints nothing if one of them would mean something else there, unless it is accepted", async () => {

@@ -64,8 +64,9 @@ export function addRenderCommand(program: Command, surroundings: Surroundings): 
       }
       const objects = rendered.flatMap((one) => one.objects);
       show(context, objects, () => [formatKubernetesYaml(objects).trimEnd()]);
-      for (const line of frameLines(findings.map(frameOf), context.paint))
+      for (const line of frameLines(findings.map(frameOf), context.paint)) {
         surroundings.terminal.err(line);
+      }
     });
 }
 
@@ -96,8 +97,9 @@ function ofManifest(diagnostic: Diagnostic, manifest: Manifest): Diagnostic {
   return { ...diagnostic, pointer: `${manifestName(manifest)}${diagnostic.pointer ?? ""}` };
 }
 
+/** A difference that stops nothing is printed as a note: it changes no result, or is accepted. */
 function frameOf(diagnostic: Diagnostic): string {
-  return formatDiagnostic(diagnostic, "");
+  return formatDiagnostic(diagnostic, "").replace(/^warning/, "note");
 }
 
 function claimOf(text: string): readonly [string, string] {
