@@ -26,7 +26,12 @@ export function cronJobObject(
       ...historyOf(reporter, manifest),
       jobTemplate: {
         metadata: { labels: { ...LABELS, "app.kubernetes.io/name": name } },
-        spec: jobSpec(reporter, ["jobTemplate"], { name, user }, manifest.jobTemplate),
+        spec: jobSpec(
+          reporter,
+          ["jobTemplate"],
+          { name, user, schedule: manifest },
+          manifest.jobTemplate,
+        ),
       },
     },
   };

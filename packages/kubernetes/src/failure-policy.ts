@@ -5,6 +5,11 @@ type Path = readonly (string | number)[];
 type FailurePolicy = NonNullable<JobTemplate["failurePolicy"]>;
 type FailureRule = FailurePolicy["rules"][number];
 
+/** Whether a rule retries a failure without counting it. */
+export function ignoresFailures(policy: FailurePolicy | undefined): boolean {
+  return policy?.maxIgnored !== 0 && !!policy?.rules.some(({ action }) => action === "Ignore");
+}
+
 /** The `podFailurePolicy` of a Job, if its template has rules. */
 export function failurePolicy(
   reporter: Reporter,

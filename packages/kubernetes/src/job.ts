@@ -1,6 +1,11 @@
-import { type JobManifest, type JobTemplate, parseImageReference } from "@mesh/declaration";
+import {
+  type CronJobManifest,
+  type JobManifest,
+  type JobTemplate,
+  parseImageReference,
+} from "@mesh/declaration";
 import { backoffLimitOf, withDefaultRequests } from "@mesh/jobs/internal";
-import { failurePolicy } from "./failure-policy.ts";
+import { failurePolicy, ignoresFailures } from "./failure-policy.ts";
 import { jobStorage, SECRETS } from "./job-storage.ts";
 import {
   fieldVariable,
@@ -12,6 +17,7 @@ import {
   type Work,
 } from "./pod.ts";
 import type { Reporter } from "./reporter.ts";
+import { commandLineWith, jobNameVariable, type UnavailableVariable } from "./run-variables.ts";
 import { checkSecrets, secretVariables } from "./secrets.ts";
 
 type Path = readonly (string | number)[];
@@ -20,6 +26,8 @@ type Path = readonly (string | number)[];
 interface Owner {
   readonly name: string;
   readonly user: PodUser | undefined;
+  /** The schedule that creates the Job; absent for a one-off Job. */
+  readonly schedule?: Pick<CronJobManifest, "missed">;
 }
 
 /** The label that Mesh's agents set on their nodes. */
@@ -93,10 +101,6 @@ function warnOfDelay(reporter: Reporter, path: Path, template: JobTemplate): voi
 
 function workOf(reporter: Reporter, path: Path, owner: Owner, template: JobTemplate): Work {
   const { name, user } = owner;
-  reporter.warn("kubernetes.environment", path, {
-    message: "MESH_ATTEMPT, MESH_SCHEDULED_AT and MESH_MISSED_* are not set in Kubernetes",
-    help: "use MESH_RUN_ID, which is the same for every attempt of a run",
-  });
   const { command, environment = {}, resources, placement } = template;
   if (template.entrypoint?.length === 0 && command === undefined) {
     reporter.refuse("kubernetes.command", [...path, "entrypoint"], {
@@ -120,15 +124,11 @@ function workOf(reporter: Reporter, path: Path, owner: Owner, template: JobTempl
     image: parseImageReference(template.image).canonical,
     imagePullPolicy:
       template.imagePullPolicy ?? (isLatest(template.image) ? undefined : "IfNotPresent"),
-    entrypoint: template.entrypoint,
-    command,
+    ...commandLineWith(reporter, path, template, unavailableVariables(owner, template)),
     environment: [
       ...Object.entries(environment).map(([key, value]) => variable(key, value)),
       ...secretVariables(template),
-      fieldVariable("MESH_RUN_ID", "metadata.labels['batch.kubernetes.io/job-name']"),
-      fieldVariable("MESH_TASK_ID", "metadata.name"),
-      fieldVariable("MESH_NAMESPACE", "metadata.namespace"),
-      variable("MESH_NAME", name),
+      ...runVariables(owner, template),
       ...(hasSecretFiles ? [variable("MESH_SECRETS", SECRETS.mountPath)] : []),
     ],
     disconnectToleranceSeconds: template.disconnectToleranceSeconds,
@@ -138,6 +138,36 @@ function workOf(reporter: Reporter, path: Path, owner: Owner, template: JobTempl
     placement,
     user,
   };
+}
+
+/** The variables that describe a run, as far as Kubernetes has their values. */
+function runVariables({ name, schedule }: Owner, template: JobTemplate): Work["environment"] {
+  // The name of a one-off Job can be used again, so only its uid identifies the run.
+  const uid = "metadata.labels['batch.kubernetes.io/controller-uid']";
+  return [
+    ...(schedule === undefined
+      ? [variable("MESH_NAME", name), fieldVariable("MESH_RUN_ID", uid)]
+      : [jobNameVariable("MESH_NAME"), jobNameVariable("MESH_RUN_ID")]),
+    fieldVariable("MESH_TASK_ID", "metadata.name"),
+    fieldVariable("MESH_NAMESPACE", "metadata.namespace"),
+    ...(mayRetry(template) ? [] : [variable("MESH_ATTEMPT", "1")]),
+  ];
+}
+
+/** The other variables that Mesh would set. */
+function unavailableVariables(
+  { schedule }: Owner,
+  template: JobTemplate,
+): readonly UnavailableVariable[] {
+  const names: UnavailableVariable[] = [];
+  if (mayRetry(template)) names.push("MESH_ATTEMPT");
+  if (schedule !== undefined) names.push("MESH_SCHEDULED_AT");
+  if (schedule?.missed === "Latest") names.push("MESH_MISSED_SINCE", "MESH_MISSED_COUNT");
+  return names;
+}
+
+function mayRetry(template: JobTemplate): boolean {
+  return backoffLimitOf(template) > 0 || ignoresFailures(template.failurePolicy);
 }
 
 /** Refuses the fields that name what a host's policy offers. */

@@ -1,4 +1,4 @@
-import type { ContainerResource, FileResource, ModuleManifest, Volume } from "@mesh/declaration";
+import type { ContainerResource, ModuleManifest, Volume } from "@mesh/declaration";
 import { checkMounts, type Storage } from "./mounts.ts";
 import { checkSubdomain } from "./names.ts";
 import type { Reporter } from "./reporter.ts";
@@ -71,6 +71,14 @@ export function mountsOf(
   return storage;
 }
 
+/** The module's files that a container mounts, once for each volume that contains them. */
+export function mountedFiles(
+  manifest: ModuleManifest,
+  { volumes = [] }: ContainerResource,
+): readonly MountedFile[] {
+  return volumes.flatMap(({ source }) => filesAt(manifest, source));
+}
+
 /** The mode of a file in a pod. Root owns the file there, so every user gets the owner's access. */
 export function modeOf(mode = "0640"): number {
   return (Number.parseInt(mode, 8) & 0o100) === 0 ? READABLE : EXECUTABLE;
@@ -81,7 +89,7 @@ function fileModes(
   manifest: ModuleManifest,
   container: ContainerResource,
 ): { items?: readonly object[] } {
-  const files = (container.volumes ?? []).flatMap(({ source }) => filesAt(manifest, source));
+  const files = mountedFiles(manifest, container);
   const modes = new Map(files.map(({ key, mode }) => [key, mode]));
   if (![...modes.values()].includes(EXECUTABLE)) return {};
   return { items: [...modes].map(([key, mode]) => ({ key, path: key, mode })) };
@@ -104,22 +112,27 @@ function volumeNameOf(claim: string, claims: Readonly<Record<string, string>>): 
   return `volume-${Object.values(claims).indexOf(claim)}`;
 }
 
-interface MountedFile {
+/** A file of the module that a volume contains. */
+export interface MountedFile {
+  /** Its position in the module's resources. */
+  readonly index: number;
+  /** Its key in the module's ConfigMap. */
   readonly key: string;
   /** The rest of the path after the source of the volume: empty, or beginning with a slash. */
   readonly suffix: string;
   readonly mode: number;
+  readonly content: string;
 }
 
-/** The module's files at or under `source`, with their keys in the module's ConfigMap. */
+/** The module's files at or under `source`. */
 function filesAt({ resources }: ModuleManifest, source: string): readonly MountedFile[] {
   return resources
-    .filter((resource): resource is FileResource => resource.type === "file")
-    .flatMap(({ path, mode }, index) =>
-      isInDirectory(path, source)
-        ? { key: `file-${index}`, suffix: path.slice(source.length), mode: modeOf(mode) }
-        : [],
-    );
+    .flatMap((resource, index) => (resource.type === "file" ? { ...resource, index } : []))
+    .flatMap(({ index, path, mode, content }, position) => {
+      if (!isInDirectory(path, source)) return [];
+      const suffix = path.slice(source.length);
+      return { index, key: `file-${position}`, suffix, mode: modeOf(mode), content };
+    });
 }
 
 /** The claim of the nearest directory that contains `source`, and the path inside it. */

@@ -9,10 +9,11 @@ import {
 import { utf8Length } from "@mesh/input";
 import { warnOfSkip } from "./late-runs.ts";
 import { warnOfHostPaths } from "./module-paths.ts";
-import { FILES_VOLUME, mountsOf } from "./module-storage.ts";
+import { FILES_VOLUME, type MountedFile, mountedFiles, mountsOf } from "./module-storage.ts";
 import type { Storage } from "./mounts.ts";
-import { fieldVariable, LABELS, type PodUser, podSpec, variable, type Work } from "./pod.ts";
+import { LABELS, type PodUser, podSpec, variable, type Work } from "./pod.ts";
 import type { Reporter } from "./reporter.ts";
+import { commandLineWith, jobNameVariable } from "./run-variables.ts";
 import { cronText } from "./schedule.ts";
 import { checkSecrets, secretVariables } from "./secrets.ts";
 
@@ -38,6 +39,7 @@ interface Part {
   readonly name: string;
   readonly labels: Labels;
   readonly storage: readonly Storage[];
+  readonly files: readonly MountedFile[];
   readonly user: PodUser | undefined;
 }
 
@@ -89,7 +91,8 @@ function partOf(
   };
   checkSecrets(reporter, path, resource);
   const storage = mountsOf(reporter, path, manifest, resource, claims);
-  return { module, path, container: rendered, name, labels, storage, user };
+  const files = mountedFiles(manifest, resource);
+  return { module, path, container: rendered, name, labels, storage, files, user };
 }
 
 function partObject(reporter: Reporter, part: Part): object {
@@ -155,7 +158,7 @@ function deployment(reporter: Reporter, part: Part): object {
       replicas: 1,
       strategy: { type: "Recreate" },
       selector: { matchLabels: labels },
-      template: { metadata: { labels }, spec: podSpec(workOf(part, "pod"), "Always") },
+      template: { metadata: { labels }, spec: podSpec(workOf(reporter, part), "Always") },
     },
   };
 }
@@ -178,7 +181,7 @@ function runOnceJob(reporter: Reporter, part: Part): object {
     apiVersion: "batch/v1",
     kind: "Job",
     metadata: { name, labels: part.labels },
-    spec: singleRun(part),
+    spec: singleRun(reporter, part),
   };
 }
 
@@ -186,10 +189,6 @@ function runOnceJob(reporter: Reporter, part: Part): object {
 function scheduledJob(reporter: Reporter, part: Part): object {
   const { name, labels, path, container } = part;
   warnOfSkip(reporter, [...path, "schedule"]);
-  reporter.warn("kubernetes.environment", [...path, "schedule"], {
-    message: "MESH_SCHEDULED_AT is not set in Kubernetes",
-    help: "use MESH_RUN_ID, which is different for each occurrence",
-  });
   return {
     apiVersion: "batch/v1",
     kind: "CronJob",
@@ -202,39 +201,40 @@ function scheduledJob(reporter: Reporter, part: Part): object {
       suspend: false,
       successfulJobsHistoryLimit: 3,
       failedJobsHistoryLimit: 1,
-      jobTemplate: { metadata: { labels }, spec: singleRun(part) },
+      jobTemplate: { metadata: { labels }, spec: singleRun(reporter, part) },
     },
   };
 }
 
 /** The spec of a Job that runs a container once, without a retry. */
-function singleRun(part: Part): object {
+function singleRun(reporter: Reporter, part: Part): object {
   return {
     parallelism: 1,
     completions: 1,
     backoffLimit: 0,
     template: {
       metadata: { labels: part.labels },
-      spec: podSpec(workOf(part, "job"), "Never"),
+      spec: podSpec(workOf(reporter, part), "Never"),
     },
   };
 }
 
-function workOf(part: Part, run: "pod" | "job"): Work {
-  const { module, container, storage, user } = part;
-  const runId = run === "job" ? "metadata.labels['batch.kubernetes.io/job-name']" : "metadata.name";
+function workOf(reporter: Reporter, part: Part): Work {
+  const { module, path, container, storage, files, user } = part;
+  const kind = containerKind(container);
+  const unavailable = kind === "scheduled" ? (["MESH_SCHEDULED_AT"] as const) : [];
   return {
     name: container.name,
     image: container.image,
     imagePullPolicy: "IfNotPresent",
-    command: container.command,
+    ...commandLineWith(reporter, path, { ...container, files }, unavailable),
     environment: [
       ...Object.entries(container.environment).map(([key, value]) => variable(key, value)),
       ...secretVariables(container),
       variable("MESH_MODULE", module),
       variable("MESH_NAME", container.name),
       variable("MESH_ATTEMPT", "1"),
-      fieldVariable("MESH_RUN_ID", runId),
+      ...(kind === "service" ? [] : [jobNameVariable("MESH_RUN_ID")]),
     ],
     resources: container.resources,
     volumes: storage.flatMap(({ volume }) => (volume === undefined ? [] : [volume])),

@@ -89,7 +89,7 @@ describe("a module's container", () => {
   it.each([
     [{}, "kubectl rollout restart deployment/kometa-sync"],
     [once, "field is immutable"],
-    [scheduled, "MESH_SCHEDULED_AT is not set"],
+    [scheduled, "does not set MESH_SCHEDULED_AT"],
     [scheduled, "a run is also lost"],
   ])("with %j gets the warning %j", (kind, words) => {
     expect(said(mounting(kind))).toContain(words);

@@ -42,6 +42,11 @@ export function reported(manifest: Manifest, options?: KubernetesOptions): reado
   );
 }
 
+/** The errors among `reported`. */
+export function errorsOf(manifest: Manifest, options?: KubernetesOptions): readonly string[] {
+  return reported(manifest, options).filter((one) => one.startsWith("error "));
+}
+
 /** The messages and help of all diagnostics. */
 export function said(manifest: Manifest, options?: KubernetesOptions): string {
   const { diagnostics } = toKubernetes(manifest, options);

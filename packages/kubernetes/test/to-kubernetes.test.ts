@@ -39,20 +39,6 @@ describe("a Job", () => {
     expect(pod).not.toHaveProperty("command");
   });
 
-  it("knows its run, task, name and namespace; what is not set is reported", () => {
-    const object = only(job({ environment: { TZ: "UTC" } }));
-    const environment = at(object, ...POD, "containers", 0, "env") as { name: string }[];
-    expect(environment.map(({ name }) => name)).toEqual([
-      "HOME",
-      "TZ",
-      "MESH_RUN_ID",
-      "MESH_TASK_ID",
-      "MESH_NAMESPACE",
-      "MESH_NAME",
-    ]);
-    expect(reported(job())).toEqual(["kubernetes.environment "]);
-  });
-
   it("places by labels, where not_equals is also true without the label", () => {
     const placement = [
       { key: "zone", operator: "equals", value: "ams" },
@@ -88,7 +74,6 @@ describe("a Job", () => {
       { secret: { name: "other", items: [{ key: "value", path: "other" }] } },
     ]);
     expect(reported(manifest)).toEqual([
-      "kubernetes.environment ",
       "kubernetes.secret /secrets/0",
       "kubernetes.secret /secrets/1",
       "kubernetes.claim /volumeClaims/0",
@@ -135,7 +120,7 @@ describe("a failure policy", () => {
       { action: "FailJob", onExitCodes: { operator: "In", values: [7, 42] } },
       { action: "Count", onExitCodes: { operator: "NotIn", values: [3] } },
     ]);
-    expect(reported(manifest)).toEqual(["kubernetes.environment "]);
+    expect(reported(manifest)).toEqual([]);
   });
 
   it("by nodeLost is DisruptionTarget, and ignoring has no end there", () => {

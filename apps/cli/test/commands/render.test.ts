@@ -63,6 +63,16 @@ resources:
     expect(ran.out).toContain("runAsNonRoot: true");
   });
 
+  it("gives MESH_SCHEDULED_AT to a command that names its output after it", async () => {
+    const command = ["sh", "-c", 'report > "/out/report-$MESH_SCHEDULED_AT.csv"'];
+    const timing = { schedule: "0 3 * * *", missed: "Latest" };
+    const ran = await render(
+      JSON.stringify({ name: "report", ...timing, jobTemplate: { image, command } }),
+    );
+    expect(ran.exitCode).toBe(0);
+    expect(ran.out).toContain("MESH_SCHEDULED_AT=");
+  });
+
   it("ignores an accepted code that it never reports", async () => {
     const plain = await render(report("0 9 * * *"));
     expect(await render(report("0 9 * * *"), "--accept", "kubernetes.immutable")).toEqual(plain);
