@@ -42,7 +42,7 @@ describe.skipIf(etcd === "" || serverBin === "")("a Kubernetes control plane", (
     const manifest = parseManifest({
       name: "hourly",
       schedule: `${minutesAgo(30).getUTCMinutes()} * * * *`,
-      concurrencyPolicy: "Skip",
+      concurrencyPolicy: "Forbid",
       missed: "Latest",
       startingDeadlineSeconds: 21_600,
       jobTemplate: { image: IMAGE },

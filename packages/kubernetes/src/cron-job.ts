@@ -1,6 +1,6 @@
 import type { CronJobManifest } from "@mesh/declaration";
 import { jobSpec } from "./job.ts";
-import { deadlineOf, policyOf } from "./late-runs.ts";
+import { lateRunsOf } from "./late-runs.ts";
 import { LABELS, type PodUser } from "./pod.ts";
 import type { Reporter } from "./reporter.ts";
 import { scheduleOf } from "./schedule.ts";
@@ -20,8 +20,7 @@ export function cronJobObject(
     spec: {
       schedule: scheduleOf(reporter, manifest),
       timeZone: timezone,
-      concurrencyPolicy: policyOf(reporter, manifest),
-      ...deadlineOf(reporter, manifest),
+      ...lateRunsOf(reporter, manifest),
       suspend: suspended,
       ...historyOf(reporter, manifest),
       jobTemplate: {

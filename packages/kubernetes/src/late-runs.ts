@@ -1,104 +1,123 @@
+// Kubernetes has one setting, the starting deadline, both for runs that were missed and for runs
+// that are due during another. Of several late runs, it starts only the latest.
 import type { CronJobManifest } from "@mesh/declaration";
 import type { Reporter } from "./reporter.ts";
+import { findUse } from "./run-variables.ts";
 
 type Path = readonly (string | number)[];
-type Policy = NonNullable<CronJobManifest["concurrencyPolicy"]>;
+
+/** The fields of a CronJob that decide whether a late run starts. */
+interface LateRuns {
+  readonly concurrencyPolicy: "Allow" | "Forbid" | "Replace";
+  readonly startingDeadlineSeconds?: number;
+}
 
 /** Kubernetes checks schedules every 10 s. With a shorter deadline a run might never start. */
 const SHORTEST_DEADLINE_SECONDS = 10;
 /** With `missed: None`, a run can start up to this many seconds late. */
 const ON_TIME_SECONDS = 60;
 
-export function policyOf(
+/** The concurrency policy and starting deadline that are closest to the manifest's. */
+export function lateRunsOf(reporter: Reporter, manifest: CronJobManifest): LateRuns {
+  const startingDeadlineSeconds = deadlineOf(reporter, manifest);
+  const concurrencyPolicy = policyOf(reporter, manifest, startingDeadlineSeconds);
+  checkBacklog(reporter, manifest);
+  if (startingDeadlineSeconds === undefined) return { concurrencyPolicy };
+  return { concurrencyPolicy, startingDeadlineSeconds };
+}
+
+/** The fields for `Skip` with `missed: None`, as in a module's scheduled container. */
+export function skippingRuns(reporter: Reporter, path: Path): LateRuns {
+  noteSkip(reporter, path, SHORTEST_DEADLINE_SECONDS);
+  return { concurrencyPolicy: "Forbid", startingDeadlineSeconds: SHORTEST_DEADLINE_SECONDS };
+}
+
+function deadlineOf(reporter: Reporter, manifest: CronJobManifest): number | undefined {
+  const { missed, concurrencyPolicy, startingDeadlineSeconds: given } = manifest;
+  if (given !== undefined && given < SHORTEST_DEADLINE_SECONDS) {
+    reporter.refuse("kubernetes.deadline", ["startingDeadlineSeconds"], {
+      message: "Kubernetes checks every 10 s: with a shorter deadline a run might never start",
+      found: String(given),
+      help: "use 10 or more",
+    });
+  }
+  if (given === undefined && concurrencyPolicy === "Skip") return SHORTEST_DEADLINE_SECONDS;
+  return missed === "None" ? Math.min(given ?? ON_TIME_SECONDS, ON_TIME_SECONDS) : given;
+}
+
+function policyOf(
   reporter: Reporter,
   manifest: CronJobManifest,
-): "Allow" | "Forbid" | "Replace" {
+  deadlineSeconds: number | undefined,
+): LateRuns["concurrencyPolicy"] {
   const { concurrencyPolicy: policy = "Allow" } = manifest;
   const path = ["concurrencyPolicy"];
   switch (policy) {
     case "Allow":
-    case "Replace":
-      return policy;
     case "Forbid":
+      return policy;
+    case "Replace":
       reporter.warn("kubernetes.policy", path, {
-        message: "Kubernetes starts only the latest of the runs that had to wait",
-        help: "if one late run is enough, there is nothing to do",
+        message: "Kubernetes can start the new run while the old one is still stopping",
+        help: "if runs must never overlap, write concurrencyPolicy: Forbid",
       });
       return policy;
     case "Skip":
-      warnOfSkip(reporter, path, manifest.startingDeadlineSeconds);
+      if (!refuseSkip(reporter, path, manifest)) noteSkip(reporter, path, deadlineSeconds);
       return "Forbid";
-    default:
-      return refusePolicy(reporter, path, policy);
+    case "Queue":
+      refusePolicy(reporter, policy, "Forbid, which starts only the latest of the waiting runs");
+      return "Forbid";
+    case "Supersede":
+      refusePolicy(reporter, policy, "Replace, which does not wait for the old run to stop");
+      return "Replace";
   }
 }
 
-/** Kubernetes skips a run only by missing its deadline, so one number decides both effects. */
-export function warnOfSkip(reporter: Reporter, path: Path, deadlineSeconds?: number): void {
-  if (deadlineSeconds === undefined) {
-    reporter.warn("kubernetes.policy", path, {
-      message:
-        `Kubernetes skips runs by a deadline of ${SHORTEST_DEADLINE_SECONDS} s, ` +
-        "so a run is also lost if its controller is that late",
-      help: "if a late run is better than none, raise the exported startingDeadlineSeconds",
-    });
-    return;
-  }
-  reporter.warn("kubernetes.policy", path, {
-    message:
-      "Kubernetes does not skip a run that is due during another: " +
-      `it starts when that one ends, up to ${deadlineSeconds} s late`,
-    help: "runs still never overlap; a shorter startingDeadlineSeconds skips more of them",
-  });
-}
-
-function refusePolicy(reporter: Reporter, path: Path, policy: Policy): "Forbid" | "Replace" {
-  const nearest = policy === "Queue" ? "Forbid" : "Replace";
-  reporter.refuse("kubernetes.policy", path, {
+function refusePolicy(reporter: Reporter, policy: string, nearest: string): void {
+  reporter.refuse("kubernetes.policy", ["concurrencyPolicy"], {
     message: `Kubernetes has no policy ${policy}`,
     found: policy,
-    help: `${nearest} is similar, but ${
-      policy === "Queue"
-        ? "starts only the latest of the waiting runs"
-        : "starts the new run before the old one has stopped"
-    }`,
+    help: `write concurrencyPolicy: ${nearest}`,
   });
-  return nearest;
 }
 
-/** How late a run can start. Settings for several missed runs are refused: Kubernetes has none. */
-export function deadlineOf(
-  reporter: Reporter,
-  manifest: CronJobManifest,
-): { startingDeadlineSeconds?: number } {
-  const { missed, missedScheduleLimit, concurrencyPolicy, startingDeadlineSeconds } = manifest;
-  const words = {
-    message: "Kubernetes starts only the latest of several missed runs",
-    help: "write missed: Latest if that is enough",
-  };
-  // The limit only has a meaning if all missed runs are started.
-  const limited = missed === undefined && (missedScheduleLimit ?? 1) !== 1;
-  if (missed === "All" || limited) {
-    reporter.refuse("kubernetes.backlog", [limited ? "missedScheduleLimit" : "missed"], words);
-  } else if (missed === undefined) {
-    reporter.warn("kubernetes.backlog", ["schedule"], words);
+/** Refuses `Skip` if the schedule also catches up on missed runs. Returns whether it did. */
+function refuseSkip(reporter: Reporter, path: Path, manifest: CronJobManifest): boolean {
+  const { missed, startingDeadlineSeconds = Infinity } = manifest;
+  if (missed === "None" || startingDeadlineSeconds <= ON_TIME_SECONDS) return false;
+  reporter.refuse("kubernetes.policy", path, {
+    message: "Kubernetes cannot skip a run that is due during another, yet start a missed run",
+    found: "Skip",
+    help: "write concurrencyPolicy: Forbid to start both late, or missed: None to drop both",
+  });
+  return true;
+}
+
+function noteSkip(reporter: Reporter, path: Path, deadlineSeconds: number | undefined): void {
+  reporter.warn("kubernetes.policy", path, {
+    message:
+      `Kubernetes skips by a deadline: a run can start up to ${deadlineSeconds} s late, ` +
+      "and a run is also lost if the controller is later than that",
+    help: "runs never overlap, so there is nothing to do",
+  });
+}
+
+/** Refuses a schedule that needs every missed run, because it says so or uses the run's time. */
+function checkBacklog(reporter: Reporter, manifest: CronJobManifest): void {
+  const { missed, missedScheduleLimit = 1, concurrencyPolicy, jobTemplate } = manifest;
+  if (missed === "Latest" || missed === "None") return;
+  const waiting = concurrencyPolicy === "Forbid" ? " or had to wait" : "";
+  const message = `Kubernetes starts only the latest of several runs that were missed${waiting}`;
+  const help = "write missed: Latest if that is enough";
+  const use = findUse("MESH_SCHEDULED_AT", ["jobTemplate"], jobTemplate);
+  if (missed === "All" || missedScheduleLimit !== 1) {
+    const field = missed === "All" ? "missed" : "missedScheduleLimit";
+    reporter.refuse("kubernetes.backlog", [field], { message, help });
+  } else if (use !== undefined) {
+    const loss = `${message}, so the work for each earlier MESH_SCHEDULED_AT is lost`;
+    reporter.refuse("kubernetes.backlog", use, { message: loss, help });
+  } else {
+    reporter.warn("kubernetes.backlog", ["schedule"], { message, help });
   }
-  if (startingDeadlineSeconds === undefined) {
-    if (concurrencyPolicy === "Skip") return { startingDeadlineSeconds: SHORTEST_DEADLINE_SECONDS };
-    return missed === "None" ? { startingDeadlineSeconds: ON_TIME_SECONDS } : {};
-  }
-  if (missed === "None" && startingDeadlineSeconds > ON_TIME_SECONDS) {
-    reporter.warn("kubernetes.backlog", ["missed"], {
-      message: `Kubernetes starts the latest missed run, up to ${startingDeadlineSeconds} s late`,
-      help: `to drop missed runs, set startingDeadlineSeconds to ${ON_TIME_SECONDS}`,
-    });
-  }
-  if (startingDeadlineSeconds < SHORTEST_DEADLINE_SECONDS) {
-    reporter.refuse("kubernetes.deadline", ["startingDeadlineSeconds"], {
-      message: "Kubernetes checks every 10 s: with a shorter deadline a run might never start",
-      found: String(startingDeadlineSeconds),
-      help: "use 10 or more",
-    });
-  }
-  return { startingDeadlineSeconds };
 }

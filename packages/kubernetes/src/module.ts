@@ -7,7 +7,7 @@ import {
   renderDeclaration,
 } from "@mesh/declaration";
 import { utf8Length } from "@mesh/input";
-import { warnOfSkip } from "./late-runs.ts";
+import { skippingRuns } from "./late-runs.ts";
 import { warnOfHostPaths } from "./module-paths.ts";
 import { FILES_VOLUME, type MountedFile, mountedFiles, mountsOf } from "./module-storage.ts";
 import type { Storage } from "./mounts.ts";
@@ -188,7 +188,6 @@ function runOnceJob(reporter: Reporter, part: Part): object {
 /** The CronJob of a scheduled container. Runs are skipped and not started late, if possible. */
 function scheduledJob(reporter: Reporter, part: Part): object {
   const { name, labels, path, container } = part;
-  warnOfSkip(reporter, [...path, "schedule"]);
   return {
     apiVersion: "batch/v1",
     kind: "CronJob",
@@ -196,8 +195,7 @@ function scheduledJob(reporter: Reporter, part: Part): object {
     spec: {
       schedule: cronText(reporter, [...path, "schedule"], container.schedule ?? ""),
       timeZone: "UTC",
-      concurrencyPolicy: "Forbid",
-      startingDeadlineSeconds: 10,
+      ...skippingRuns(reporter, [...path, "schedule"]),
       suspend: false,
       successfulJobsHistoryLimit: 3,
       failedJobsHistoryLimit: 1,

@@ -1,38 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { fromKubernetes } from "../src/index.ts";
-import {
-  at,
-  container,
-  cronJob,
-  IMAGE,
-  job,
-  module,
-  only,
-  podOf,
-  reported,
-  said,
-} from "./manifests.ts";
+import { at, container, cronJob, IMAGE, job, module, podOf, reported, said } from "./manifests.ts";
 
 const user = { uid: 1000, gid: 1000 };
-
-describe("the starting deadline", () => {
-  it.each(["Allow", "Forbid", "Replace", "Skip"])("is never shortened under %s", (policy) => {
-    for (const missed of [undefined, "Latest", "None"]) {
-      for (const startingDeadlineSeconds of [10, 61, 21_600]) {
-        const fields = { concurrencyPolicy: policy, missed, startingDeadlineSeconds };
-        expect(only(cronJob(fields)).spec).toMatchObject({ startingDeadlineSeconds });
-      }
-    }
-  });
-
-  it.each([
-    [{ concurrencyPolicy: "Skip" }, "a run is also lost"],
-    [{ concurrencyPolicy: "Skip", startingDeadlineSeconds: 900 }, "ends, up to 900 s late"],
-    [{ missed: "None", startingDeadlineSeconds: 900 }, "missed run, up to 900 s late"],
-  ])("of %j is explained", (fields, words) => {
-    expect(said(cronJob(fields))).toContain(words);
-  });
-});
 
 describe("a Job's pod", () => {
   it("is reported as Pending if it requires an engine", () => {

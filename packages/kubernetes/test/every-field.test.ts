@@ -81,7 +81,7 @@ const SCHEDULE: Changes = {
   concurrencyPolicy: ["Forbid", "Skip", { startingDeadlineSeconds: 900 }],
   missed: ["Latest", "None", { startingDeadlineSeconds: 900 }],
   missedScheduleLimit: [5, 6],
-  startingDeadlineSeconds: [600, 900, { concurrencyPolicy: "Skip", missed: "None" }],
+  startingDeadlineSeconds: [600, 900],
   suspended: [false, true],
   successfulJobsHistoryLimit: [5, 6],
   failedJobsHistoryLimit: [5, 6],

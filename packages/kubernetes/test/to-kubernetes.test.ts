@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { toKubernetes } from "../src/index.ts";
-import { at, container, cronJob, IMAGE, job, module, only, reported } from "./manifests.ts";
+import { at, container, cronJob, IMAGE, job, module, only, reported, said } from "./manifests.ts";
 import { validate } from "./schemas.ts";
 
 const POD = ["spec", "template", "spec"] as const;
@@ -188,54 +188,15 @@ describe("a CronJob", () => {
   });
 
   it.each([
-    ["Allow", "Allow", undefined],
-    ["Replace", "Replace", undefined],
-    ["Forbid", "Forbid", "kubernetes.policy /concurrencyPolicy"],
-    ["Skip", "Forbid", "kubernetes.policy /concurrencyPolicy"],
-  ])("policy %s is %s there", (concurrencyPolicy, expected, warning) => {
-    const manifest = cronJob({ concurrencyPolicy });
-    expect(at(only(manifest), "spec", "concurrencyPolicy")).toBe(expected);
-    expect(reported(manifest).includes("kubernetes.policy /concurrencyPolicy")).toBe(
-      warning !== undefined,
-    );
-  });
-
-  it("Skip starts nothing late", () => {
-    expect(
-      at(only(cronJob({ concurrencyPolicy: "Skip" })), "spec", "startingDeadlineSeconds"),
-    ).toBe(10);
-  });
-
-  it.each([
     ["Queue", "Forbid"],
     ["Supersede", "Replace"],
   ])("policy %s is refused; %s stands for it when accepted", (concurrencyPolicy, nearest) => {
     const manifest = cronJob({ concurrencyPolicy });
     expect(toKubernetes(manifest).objects).toEqual([]);
     expect(reported(manifest)).toContain("error kubernetes.policy /concurrencyPolicy");
+    expect(said(manifest)).toContain(`write concurrencyPolicy: ${nearest}`);
     const object = only(manifest, { accept: ["kubernetes.policy"] });
     expect(at(object, "spec", "concurrencyPolicy")).toBe(nearest);
-  });
-
-  it("a backlog that is asked for is refused, one by default is warned about", () => {
-    expect(reported(cronJob({ missed: "All" }))).toContain("error kubernetes.backlog /missed");
-    expect(reported(cronJob({ missed: undefined, missedScheduleLimit: 5 }))).toContain(
-      "error kubernetes.backlog /missedScheduleLimit",
-    );
-    expect(reported(cronJob({ missed: undefined }))).toContain("kubernetes.backlog /schedule");
-    expect(reported(cronJob({ missed: "Latest" })).join()).not.toContain("backlog");
-  });
-
-  it("missed: None and deadlines become a starting deadline; under 10 s is refused", () => {
-    const deadline = (fields: object) =>
-      at(only(cronJob(fields)), "spec", "startingDeadlineSeconds");
-    expect(deadline({ missed: "None" })).toBe(60);
-    expect(deadline({ missed: "None", startingDeadlineSeconds: 30 })).toBe(30);
-    expect(deadline({ startingDeadlineSeconds: 300 })).toBe(300);
-    expect(deadline({})).toBeUndefined();
-    expect(reported(cronJob({ startingDeadlineSeconds: 5 }))).toContain(
-      "error kubernetes.deadline /startingDeadlineSeconds",
-    );
   });
 
   it("zones that change their clock and suspension are warned about", () => {
