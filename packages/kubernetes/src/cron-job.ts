@@ -1,4 +1,5 @@
 import type { CronJobManifest } from "@mesh/declaration";
+import { type Calendar, checkClockChanges } from "./clock-changes.ts";
 import { jobSpec } from "./job.ts";
 import { lateRunsOf } from "./late-runs.ts";
 import { LABELS, type PodUser } from "./pod.ts";
@@ -10,9 +11,11 @@ export function cronJobObject(
   reporter: Reporter,
   manifest: CronJobManifest,
   user: PodUser | undefined,
+  calendar: Calendar,
 ): object {
   const { name, timezone = "UTC", suspended = false } = manifest;
-  warnOfTime(reporter, manifest);
+  checkClockChanges(reporter, manifest, calendar);
+  if (suspended) noteResume(reporter);
   return {
     apiVersion: "batch/v1",
     kind: "CronJob",
@@ -36,22 +39,11 @@ export function cronJobObject(
   };
 }
 
-function warnOfTime(
-  reporter: Reporter,
-  { timezone = "UTC", dst, suspended }: CronJobManifest,
-): void {
-  if (!/^(Etc\/)?UTC$/i.test(timezone)) {
-    reporter.warn("kubernetes.daylight-saving", dst === undefined ? ["timezone"] : ["dst"], {
-      message: "Kubernetes has its own rule for times that a clock change skips or repeats",
-      help: "use UTC, or a time of day at which clocks do not change",
-    });
-  }
-  if (suspended === true) {
-    reporter.warn("kubernetes.resume", ["suspended"], {
-      message: "when the CronJob is resumed, Kubernetes starts the latest missed run",
-      help: "set startingDeadlineSeconds to limit how late a run can start",
-    });
-  }
+function noteResume(reporter: Reporter): void {
+  reporter.warn("kubernetes.resume", ["suspended"], {
+    message: "when the CronJob is resumed, Kubernetes starts the latest missed run",
+    help: "set startingDeadlineSeconds to limit how late a run can start",
+  });
 }
 
 /** How many Jobs are kept. Mesh keeps all by default, so the defaults of Kubernetes are shown. */

@@ -1,4 +1,5 @@
 import type { Diagnostic, Manifest } from "@mesh/declaration";
+import type { Calendar } from "./clock-changes.ts";
 import { cronJobObject } from "./cron-job.ts";
 import { jobObject } from "./job.ts";
 import { moduleObjects } from "./module.ts";
@@ -7,7 +8,7 @@ import type { PodUser } from "./pod.ts";
 import { createReporter, type Reporter } from "./reporter.ts";
 
 /** Facts about the cluster, and the differences that the caller accepts. */
-export interface KubernetesOptions {
+export interface KubernetesOptions extends Calendar {
   /** The namespace of all objects. If absent, the objects have none. */
   readonly namespace?: string | undefined;
   /** The ids that pods run as, also for a manifest's `user`. Both are 65532 by default. */
@@ -71,13 +72,13 @@ function checkUser(user: PodUser | undefined): void {
 function objectsOf(
   reporter: Reporter,
   manifest: Manifest,
-  { user, claims = {} }: KubernetesOptions,
+  { user, claims = {}, now, zones }: KubernetesOptions,
 ): readonly object[] {
   switch (manifest.kind) {
     case "Job":
       return [jobObject(reporter, manifest, user)];
     case "CronJob":
-      return [cronJobObject(reporter, manifest, user)];
+      return [cronJobObject(reporter, manifest, user, { now, zones })];
     case "Module":
       return moduleObjects(reporter, manifest, { user, claims });
   }

@@ -77,7 +77,7 @@ const SCHEDULE: Changes = {
   endAt: [undefined, START.startAt],
   spreadSeconds: [undefined, 60],
   timezone: ["Asia/Tokyo", "Europe/Paris"],
-  dst: ["Literal", "Once", { timezone: "Europe/Paris" }],
+  dst: ["Literal", "Once", { timezone: "Europe/Paris", schedule: "30 2 * * *" }],
   concurrencyPolicy: ["Forbid", "Skip", { startingDeadlineSeconds: 900 }],
   missed: ["Latest", "None", { startingDeadlineSeconds: 900 }],
   missedScheduleLimit: [5, 6],
@@ -161,6 +161,7 @@ const KINDS: readonly (readonly [title: string, schema: string, base: object, Ch
 ];
 
 const OPTIONS = {
+  now: Date.parse(START.startAt),
   user: { uid: 1000, gid: 1000 },
   claims: { [HOME]: "data" },
   accept: ["backlog", "failure-policy", "no-equal", "schedule"].map((one) => `kubernetes.${one}`),

@@ -199,18 +199,10 @@ describe("a CronJob", () => {
     expect(at(object, "spec", "concurrencyPolicy")).toBe(nearest);
   });
 
-  it("zones that change their clock and suspension are warned about", () => {
+  it("keeps its zone and suspension, with a note about resuming", () => {
     const manifest = cronJob({ timezone: "Europe/Belgrade", suspended: true });
     expect(only(manifest).spec).toMatchObject({ timeZone: "Europe/Belgrade", suspend: true });
-    expect(reported(manifest)).toEqual(
-      expect.arrayContaining([
-        "kubernetes.daylight-saving /timezone",
-        "kubernetes.resume /suspended",
-      ]),
-    );
-    expect(reported(cronJob({ dst: "Once", timezone: "Europe/Belgrade" }))).toContain(
-      "kubernetes.daylight-saving /dst",
-    );
+    expect(reported(manifest)).toContain("kubernetes.resume /suspended");
   });
 });
 

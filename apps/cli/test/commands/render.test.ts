@@ -73,6 +73,18 @@ resources:
     expect(ran.out).toContain("MESH_SCHEDULED_AT=");
   });
 
+  it("reports every refusal at once, including a time that a clock change skips", async () => {
+    const timing = { schedule: "30 2 * * *", timezone: "Europe/Belgrade", missed: "All" };
+    const text = JSON.stringify({ name: "report", ...timing, jobTemplate: { image, user: "a" } });
+    const refused = await render(text);
+    expect(refused).toMatchObject({ exitCode: 2, out: "" });
+    const flags = refused.err.match(/--accept \S+/g) ?? [];
+    expect(flags.toSorted()).toEqual(
+      ["account", "backlog", "daylight-saving"].map((code) => `--accept kubernetes.${code}`),
+    );
+    expect((await render(text, ...flags.join(" ").split(" "))).exitCode).toBe(0);
+  });
+
   it("ignores an accepted code that it never reports", async () => {
     const plain = await render(report("0 9 * * *"));
     expect(await render(report("0 9 * * *"), "--accept", "kubernetes.immutable")).toEqual(plain);

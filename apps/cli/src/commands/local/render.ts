@@ -46,6 +46,8 @@ export function addRenderCommand(program: Command, surroundings: Surroundings): 
         accept: options.accept,
         claims: Object.fromEntries(options.claim.map(claimOf)),
         user: options.user === undefined ? undefined : userOf(options.user),
+        now: surroundings.now(),
+        zones: surroundings.zones,
       };
       const manifests = (await readGoodManifests(files, surroundings)).map(
         ({ manifest }) => manifest,
