@@ -14,18 +14,16 @@ export function ignoresFailures(policy: FailurePolicy | undefined): boolean {
 export function failurePolicy(
   reporter: Reporter,
   path: Path,
-  policy: FailurePolicy | undefined,
+  template: JobTemplate,
 ): { podFailurePolicy?: object } {
+  const { failurePolicy: policy } = template;
   if (policy === undefined || policy.rules.length === 0) return {};
-  const rules = policy.rules.flatMap((rule, index) =>
-    failureRule(reporter, [...path, "rules", index], rule),
-  );
-  if (policy.rules.some(({ action }) => action === "Ignore")) {
-    reporter.warn("kubernetes.failure-policy", [...path, "maxIgnored"], {
-      message: "Kubernetes ignores any number of such failures",
-      help: "set activeDeadlineSeconds to limit the time of the Job",
-    });
-  }
+  const ignores = ignoresFailures(policy);
+  const rules = policy.rules.flatMap((rule, index) => {
+    const action = rule.action === "Ignore" && !ignores ? "Count" : rule.action;
+    return failureRule(reporter, [...path, "rules", index], { ...rule, action });
+  });
+  if (ignores) checkIgnored(reporter, path, template);
   if (policy.rules.length > 20) {
     reporter.fail("kubernetes.failure-policy", [...path, "rules"], {
       message: "Kubernetes allows at most 20 rules",
@@ -34,6 +32,25 @@ export function failurePolicy(
     });
   }
   return rules.length === 0 ? {} : { podFailurePolicy: { rules } };
+}
+
+/** Kubernetes has no `maxIgnored`, so only a deadline ends a Job that always exits that way. */
+function checkIgnored(reporter: Reporter, path: Path, template: JobTemplate): void {
+  const { failurePolicy: policy, activeDeadlineSeconds } = template;
+  const index = (policy?.rules ?? []).findIndex(
+    ({ action, onExitCodes }) => action === "Ignore" && onExitCodes !== undefined,
+  );
+  if (index !== -1 && activeDeadlineSeconds === undefined) {
+    reporter.refuse("kubernetes.failure-policy", [...path, "rules", index], {
+      message: "Kubernetes ignores any number of such failures, so the Job could retry for ever",
+      help: "set activeDeadlineSeconds to limit the time of the Job",
+    });
+    return;
+  }
+  reporter.warn("kubernetes.failure-policy", [...path, "maxIgnored"], {
+    message: "Kubernetes ignores any number of such failures",
+    help: "only activeDeadlineSeconds limits them",
+  });
 }
 
 const MAX_EXIT_CODE = 0x7fff_ffff;

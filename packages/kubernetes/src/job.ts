@@ -17,6 +17,7 @@ import {
   type Work,
 } from "./pod.ts";
 import type { Reporter } from "./reporter.ts";
+import { checkDelays } from "./retry-delays.ts";
 import { commandLineWith, jobNameVariable, type UnavailableVariable } from "./run-variables.ts";
 import { checkSecrets, secretVariables } from "./secrets.ts";
 
@@ -57,14 +58,14 @@ export function jobSpec(
 ): object {
   const { name } = owner;
   const { activeDeadlineSeconds, ttlSecondsAfterFinished } = template;
-  warnOfDelay(reporter, path, template);
+  checkDelays(reporter, path, template);
   return {
     parallelism: 1,
     completions: 1,
     backoffLimit: backoffLimitOf(template),
     ...(activeDeadlineSeconds === undefined ? {} : { activeDeadlineSeconds }),
     ...(ttlSecondsAfterFinished === undefined ? {} : { ttlSecondsAfterFinished }),
-    ...failurePolicy(reporter, [...path, "failurePolicy"], template.failurePolicy),
+    ...failurePolicy(reporter, [...path, "failurePolicy"], template),
     template: {
       metadata: { labels: { ...LABELS, "app.kubernetes.io/name": name } },
       spec: {
@@ -87,16 +88,6 @@ function attemptDeadline(
     help: "add some time for that",
   });
   return { activeDeadlineSeconds: attemptDeadlineSeconds };
-}
-
-/** Warns that Kubernetes decides the delay before a retry. The number of retries is the same. */
-function warnOfDelay(reporter: Reporter, path: Path, template: JobTemplate): void {
-  const { backoff } = template;
-  if (backoffLimitOf(template) === 0 && backoff === undefined) return;
-  reporter.warn("kubernetes.delay", [...path, backoff === undefined ? "backoffLimit" : "backoff"], {
-    message: "Kubernetes waits 10 s before the first retry, and then longer, up to 6 minutes",
-    help: "the number of attempts stays the same, but you cannot choose the delay",
-  });
 }
 
 function workOf(reporter: Reporter, path: Path, owner: Owner, template: JobTemplate): Work {

@@ -17,7 +17,10 @@ const RULE = { placement: [{ key: "zone", operator: "equals", value: "a" }] };
 const CLAIM = { volumeClaims: [{ claim: "a", target: "/a" }] };
 const FOLDER = { hostFolders: [{ name: "a", target: "/a" }] };
 const BACKOFF = { backoff: { kind: "Exponential", delaySeconds: 1, factor: 2, maxSeconds: 60 } };
-const IGNORE = { failurePolicy: { rules: [{ action: "Ignore", onExitCodes: { in: [1] } }] } };
+const IGNORE = {
+  activeDeadlineSeconds: 60,
+  failurePolicy: { rules: [{ action: "Ignore", onExitCodes: { in: [1] } }] },
+};
 const FAIL = { failurePolicy: { rules: [{ action: "Fail" }] } };
 
 const DOCUMENT: Changes = { $schema: "only editors read it", kind: "it selects the schema" };

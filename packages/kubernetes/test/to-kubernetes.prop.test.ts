@@ -14,6 +14,7 @@ const ALL = {
     "kubernetes.and-days",
     "kubernetes.backlog",
     "kubernetes.deadline",
+    "kubernetes.delay",
     "kubernetes.failure-policy",
     "kubernetes.gate",
     "kubernetes.policy",
