@@ -92,21 +92,9 @@ function attemptDeadline(
 
 function workOf(reporter: Reporter, path: Path, owner: Owner, template: JobTemplate): Work {
   const { name, user } = owner;
-  const { command, environment = {}, resources, placement } = template;
-  if (template.entrypoint?.length === 0 && command === undefined) {
-    reporter.refuse("kubernetes.command", [...path, "entrypoint"], {
-      message: "Kubernetes can replace the entrypoint of an image, but cannot remove it",
-      help: "write the program as entrypoint or command",
-    });
-  }
-  if (template.waitForBackground) {
-    reporter.warn("kubernetes.command", [...path, "waitForBackground"], {
-      message: "Kubernetes kills background processes when the command ends",
-      help: "run all work in the foreground, or end the command with wait",
-    });
-  }
+  const { environment = {}, resources } = template;
+  checkCommand(reporter, path, template);
   checkOffers(reporter, path, owner, template);
-  warnOfEngine(reporter, path, template);
   checkSecrets(reporter, path, template);
   const storage = jobStorage(reporter, path, template);
   const hasSecretFiles = storage.some(({ mount }) => mount.name === SECRETS.name);
@@ -126,7 +114,7 @@ function workOf(reporter: Reporter, path: Path, owner: Owner, template: JobTempl
     resources: withDefaultRequests(resources),
     volumes: storage.flatMap(({ volume }) => volume ?? []),
     mounts: storage.map(({ mount }) => mount),
-    placement,
+    placement: placementOf(reporter, path, template),
     user,
   };
 }
@@ -178,12 +166,33 @@ function checkOffers(reporter: Reporter, path: Path, owner: Owner, template: Job
   });
 }
 
-function warnOfEngine(reporter: Reporter, path: Path, { placement = [] }: JobTemplate): void {
+function checkCommand(reporter: Reporter, path: Path, template: JobTemplate): void {
+  if (template.entrypoint?.length === 0 && template.command === undefined) {
+    reporter.refuse("kubernetes.command", [...path, "entrypoint"], {
+      message: "Kubernetes can replace the entrypoint of an image, but cannot remove it",
+      help: "write the program as entrypoint or command",
+    });
+  }
+  if (template.waitForBackground) {
+    reporter.refuse("kubernetes.command", [...path, "waitForBackground"], {
+      message: "Kubernetes kills background processes when the command ends",
+      help: "remove waitForBackground, and end the script with wait if it starts any",
+    });
+  }
+}
+
+/** The placement without its rules on the engine: no node of a cluster has that label. */
+function placementOf(
+  reporter: Reporter,
+  path: Path,
+  { placement = [] }: JobTemplate,
+): Work["placement"] {
   placement.forEach(({ key, operator, value }, index) => {
-    if (key !== ENGINE_LABEL || operator !== "equals") return;
-    reporter.warn("kubernetes.placement", [...path, "placement", index], {
-      message: `the pod stays Pending: only Mesh gives nodes the label ${key}`,
-      help: `remove this rule, or run: kubectl label node NODE ${key}=${value}`,
+    if (key !== ENGINE_LABEL || operator !== "equals" || value !== "raw-exec") return;
+    reporter.refuse("kubernetes.placement", [...path, "placement", index], {
+      message: "the command runs on a host, and Kubernetes would run it in the image",
+      help: "remove this rule, and use an image that has the command's programs and files",
     });
   });
+  return placement.filter(({ key }) => key !== ENGINE_LABEL);
 }

@@ -1,15 +1,44 @@
 import { describe, expect, it } from "vitest";
 import { fromKubernetes } from "../src/index.ts";
-import { at, container, cronJob, IMAGE, job, module, podOf, reported, said } from "./manifests.ts";
+import {
+  at,
+  container,
+  cronJob,
+  errorsOf,
+  IMAGE,
+  job,
+  module,
+  podOf,
+  reported,
+  said,
+} from "./manifests.ts";
 
 const user = { uid: 1000, gid: 1000 };
 
 describe("a Job's pod", () => {
-  it("is reported as Pending if it requires an engine", () => {
-    const on = (operator: string) =>
-      said(job({ placement: [{ key: "mesh/engine", operator, value: "docker" }] }));
-    expect(on("equals")).toContain("stays Pending");
-    expect(on("not_equals")).not.toContain("stays Pending");
+  const onEngine = (operator: string, value: string) =>
+    job({ placement: [{ key: "mesh/engine", operator, value }] });
+
+  it.each([
+    ["equals", "docker"],
+    ["equals", "podman"],
+    ["not_equals", "raw-exec"],
+  ])("has no rule that the engine %s %s", (operator, value) => {
+    expect(podOf(onEngine(operator, value))).not.toHaveProperty("affinity");
+    expect(reported(onEngine(operator, value))).toEqual([]);
+  });
+
+  it("is refused for a command that must run on a host", () => {
+    const manifest = onEngine("equals", "raw-exec");
+    expect(errorsOf(manifest)).toEqual(["error kubernetes.placement /placement/0"]);
+    expect(podOf(manifest, { accept: ["kubernetes.placement"] })).not.toHaveProperty("affinity");
+  });
+
+  it("is refused if it must wait for background processes", () => {
+    const manifest = job({ waitForBackground: true });
+    expect(errorsOf(manifest)).toEqual(["error kubernetes.command /waitForBackground"]);
+    expect(said(manifest)).toContain("remove waitForBackground");
+    expect(podOf(manifest, { accept: ["kubernetes.command"] })).toBeDefined();
   });
 
   it("has one volume for a claim that it mounts twice", () => {

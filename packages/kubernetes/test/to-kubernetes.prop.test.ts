@@ -13,6 +13,7 @@ const ALL = {
   accept: [
     "kubernetes.and-days",
     "kubernetes.backlog",
+    "kubernetes.command",
     "kubernetes.deadline",
     "kubernetes.delay",
     "kubernetes.failure-policy",
