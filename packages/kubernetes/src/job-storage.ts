@@ -1,5 +1,5 @@
 import type { JobTemplate } from "@mesh/declaration";
-import { checkMounts, type Storage } from "./mounts.ts";
+import { checkMounts, noteClaim, type Storage } from "./mounts.ts";
 import type { Reporter } from "./reporter.ts";
 
 type Path = readonly (string | number)[];
@@ -40,10 +40,7 @@ function claimVolumes(
     const first = volumeClaims.findIndex((one) => one.claim === claim);
     const mount = { name: `claim-${first}`, mountPath: target, readOnly };
     if (first !== index) return { mount };
-    reporter.warn("kubernetes.claim", [...path, "volumeClaims", index], {
-      message: `a PersistentVolumeClaim ${claim} must exist in the namespace`,
-      help: "create it first: Kubernetes does not create it on first use",
-    });
+    noteClaim(reporter, [...path, "volumeClaims", index], claim);
     return { volume: { name: mount.name, persistentVolumeClaim: { claimName: claim } }, mount };
   });
 }

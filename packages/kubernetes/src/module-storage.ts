@@ -1,12 +1,12 @@
 import type { ContainerResource, ModuleManifest, Volume } from "@mesh/declaration";
-import { checkMounts, type Storage } from "./mounts.ts";
+import { checkMounts, noteClaim, type Storage } from "./mounts.ts";
 import { checkSubdomain } from "./names.ts";
 import type { Reporter } from "./reporter.ts";
 
 type Path = readonly (string | number)[];
 
 /** The name of the volume for the module's ConfigMap. */
-export const FILES_VOLUME = "files";
+const FILES_VOLUME = "files";
 
 const READABLE = 0o644;
 const EXECUTABLE = 0o755;
@@ -41,6 +41,7 @@ export function mountsOf(
       const { name, subPath } = claim;
       checkSubdomain(reporter, [...place, "source"], name, "a PersistentVolumeClaim");
       const volumeName = volumeNameOf(name, claims);
+      if (!added.has(volumeName)) noteClaim(reporter, place, name);
       add(
         volumeName,
         { persistentVolumeClaim: { claimName: name } },
@@ -50,11 +51,12 @@ export function mountsOf(
           ...(subPath === "" ? {} : { subPath }),
         }),
       );
-    } else if (!isFile) {
-      const [directory = volume.source] = directoriesAround(manifest, volume.source);
-      explainMissingClaim(reporter, place, volume, files.length > 0, directory);
+    } else if (!isFile && !(volume.readOnly === true && files.length > 0)) {
+      reportMissingClaim(reporter, place, manifest, volume);
+      // The export has failed, but the target must still be checked.
+      storage.push({ mount: { name: "", mountPath: volume.target, readOnly: false } });
     }
-    if (files.length > 0) warnOfFiles(reporter, place);
+    if (files.length > 0 && volume.readOnly !== true) noteReadOnlyFiles(reporter, place);
     for (const { key, suffix } of files) {
       add(
         FILES_VOLUME,
@@ -156,15 +158,14 @@ function directoriesAround({ resources }: ModuleManifest, source: string): reado
     .sort((a, b) => b.length - a.length);
 }
 
-/** Reports a directory without a claim, unless it is read-only and the module has files in it. */
-function explainMissingClaim(
+/** Only a read-only directory with files of the module can do without a claim. */
+function reportMissingClaim(
   reporter: Reporter,
   place: Path,
-  { source, readOnly }: Volume,
-  hasFiles: boolean,
-  directory: string,
+  manifest: ModuleManifest,
+  { source }: Volume,
 ): void {
-  if (readOnly === true && hasFiles) return;
+  const [directory = source] = directoriesAround(manifest, source);
   reporter.fail("kubernetes.volume", [...place, "source"], {
     message: "a host's directory cannot be a volume in Kubernetes",
     found: JSON.stringify(source),
@@ -172,9 +173,9 @@ function explainMissingClaim(
   });
 }
 
-function warnOfFiles(reporter: Reporter, place: Path): void {
+function noteReadOnlyFiles(reporter: Reporter, place: Path): void {
   reporter.warn("kubernetes.file", place, {
-    message: "files come from a ConfigMap, so they are read-only and belong to root",
-    help: "if the container does not write to them, there is nothing to do",
+    message: "the module's files come from a ConfigMap, so a write to one of them fails",
+    help: "if the container writes to one, let it copy the file first",
   });
 }

@@ -8,8 +8,8 @@ import {
 } from "@mesh/declaration";
 import { utf8Length } from "@mesh/input";
 import { skippingRuns } from "./late-runs.ts";
-import { warnOfHostPaths } from "./module-paths.ts";
-import { FILES_VOLUME, type MountedFile, mountedFiles, mountsOf } from "./module-storage.ts";
+import { checkModulePaths } from "./module-paths.ts";
+import { type MountedFile, mountedFiles, mountsOf } from "./module-storage.ts";
 import type { Storage } from "./mounts.ts";
 import { LABELS, type PodUser, podSpec, variable, type Work } from "./pod.ts";
 import type { Reporter } from "./reporter.ts";
@@ -39,7 +39,7 @@ interface Part {
   readonly name: string;
   readonly labels: Labels;
   readonly storage: readonly Storage[];
-  readonly files: readonly MountedFile[];
+  readonly files: readonly (MountedFile & { readonly hash: string })[];
   readonly user: PodUser | undefined;
 }
 
@@ -57,12 +57,13 @@ export function moduleObjects(
   const files = resources.filter((one) => one.type === "file");
   const objects = files.length === 0 ? [] : [configMap(reporter, module, files)];
   const host = renderDeclaration([manifest], { node: module, generation: 0 }).modules[0];
+  const hashes = host?.resources.map(({ hash }) => hash) ?? [];
   const containers = resources.flatMap((resource, index) => {
     const rendered = host?.resources[index];
     if (resource.type !== "container" || rendered?.type !== "container") return [];
-    return [partOf(reporter, manifest, { resource, rendered, index }, options)];
+    return [partOf(reporter, manifest, { resource, rendered, index, hashes }, options)];
   });
-  warnOfHostPaths(reporter, manifest);
+  checkModulePaths(reporter, manifest);
   refuseSharedNames(reporter, containers);
   refuseGates(reporter, resources);
   return [...objects, ...containers.map((part) => partObject(reporter, part))];
@@ -72,12 +73,14 @@ interface Found {
   readonly resource: ContainerResource;
   readonly rendered: HostContainer;
   readonly index: number;
+  /** The content hash of each of the module's resources. */
+  readonly hashes: readonly string[];
 }
 
 function partOf(
   reporter: Reporter,
   manifest: ModuleManifest,
-  { resource, rendered, index }: Found,
+  { resource, rendered, index, hashes }: Found,
   { claims, user }: ModuleOptions,
 ): Part {
   const path = ["resources", index];
@@ -91,7 +94,10 @@ function partOf(
   };
   checkSecrets(reporter, path, resource);
   const storage = mountsOf(reporter, path, manifest, resource, claims);
-  const files = mountedFiles(manifest, resource);
+  const files = mountedFiles(manifest, resource).map((file) => ({
+    ...file,
+    hash: hashes[file.index] ?? "",
+  }));
   return { module, path, container: rendered, name, labels, storage, files, user };
 }
 
@@ -144,12 +150,9 @@ function refuseSharedNames(reporter: Reporter, parts: readonly Part[]): void {
 /** The Deployment of a service: one pod, and never two at the same time. */
 function deployment(reporter: Reporter, part: Part): object {
   const { name, labels } = part;
-  if (part.storage.some(({ mount }) => mount.name === FILES_VOLUME)) {
-    reporter.warn("kubernetes.file", [...part.path, "volumes"], {
-      message: "a changed file does not reach the running pod",
-      help: `after you apply a change, run: kubectl rollout restart deployment/${name}`,
-    });
-  }
+  // A running pod never sees a changed file, so a change must give the template another value.
+  const hashes = [...new Set(part.files.map(({ hash }) => hash.slice(0, 12)))].join(",");
+  const annotations = hashes === "" ? {} : { annotations: { "mesh/file-hashes": hashes } };
   return {
     apiVersion: "apps/v1",
     kind: "Deployment",
@@ -158,7 +161,10 @@ function deployment(reporter: Reporter, part: Part): object {
       replicas: 1,
       strategy: { type: "Recreate" },
       selector: { matchLabels: labels },
-      template: { metadata: { labels }, spec: podSpec(workOf(reporter, part), "Always") },
+      template: {
+        metadata: { labels, ...annotations },
+        spec: podSpec(workOf(reporter, part), "Always"),
+      },
     },
   };
 }

@@ -25,6 +25,14 @@ export function checkMounts(reporter: Reporter, path: Path, storage: readonly St
   }
 }
 
+/** Notes that a claim and its data are not exported. A pod does not start without its claim. */
+export function noteClaim(reporter: Reporter, path: Path, claim: string): void {
+  reporter.warn("kubernetes.claim", path, {
+    message: `a PersistentVolumeClaim ${claim} must exist in the namespace`,
+    help: "create it, and copy the data from the node into it, before you apply the export",
+  });
+}
+
 /** The path as a container runtime resolves it: absolute, without `.`, `..` or extra slashes. */
 export function normalizeMountPath(path: string): string {
   const parts: string[] = [];

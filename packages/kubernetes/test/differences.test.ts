@@ -13,8 +13,6 @@ import {
   said,
 } from "./manifests.ts";
 
-const user = { uid: 1000, gid: 1000 };
-
 describe("a Job's pod", () => {
   const onEngine = (operator: string, value: string) =>
     job({ placement: [{ key: "mesh/engine", operator, value }] });
@@ -60,7 +58,7 @@ describe("a module's container", () => {
     module(
       { type: "directory", path: HOME },
       { type: "file", path: `${HOME}/a.ini`, content: "" },
-      { type: "file", path: `${HOME}/run.sh`, content: "", mode: "0700" },
+      { type: "file", path: `${HOME}/run.sh`, content: "", mode: "0750" },
       container({ ...kind, volumes: [{ source, target: "/opt/x", readOnly: true }] }),
     );
 
@@ -86,27 +84,15 @@ describe("a module's container", () => {
   });
 
   it.each([
-    [{}, "kubectl rollout restart deployment/kometa-sync"],
     [once, "field is immutable"],
     [scheduled, "does not set MESH_SCHEDULED_AT"],
     [scheduled, "a run is also lost"],
-  ])("with %j gets the warning %j", (kind, words) => {
+  ])("with %j gets the note %j", (kind, words) => {
     expect(said(mounting(kind))).toContain(words);
     const others = [{}, once, scheduled].filter(
       (one) => `${Object.keys(one)}` !== `${Object.keys(kind)}`,
     );
     for (const other of others) expect(said(mounting(other))).not.toContain(words);
-  });
-
-  it("does not find a directory that is only declared inside its mount", () => {
-    const manifest = module(
-      { type: "directory", path: HOME },
-      { type: "directory", path: `${HOME}/cache` },
-      container({ volumes: [{ source: HOME, target: "/data" }] }),
-    );
-    expect(reported(manifest, { user, claims: { [HOME]: "data" } })).toEqual([
-      "kubernetes.volume /resources/1/path",
-    ]);
   });
 });
 

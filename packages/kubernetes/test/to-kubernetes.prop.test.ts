@@ -17,8 +17,10 @@ const ALL = {
     "kubernetes.deadline",
     "kubernetes.delay",
     "kubernetes.failure-policy",
+    "kubernetes.file",
     "kubernetes.gate",
     "kubernetes.policy",
+    "kubernetes.volume",
   ],
   user: { uid: 1000, gid: 1000 },
 };

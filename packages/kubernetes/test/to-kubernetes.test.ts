@@ -285,7 +285,7 @@ describe("a module", () => {
     expect(at(objects[1], ...POD, "containers", 0, "volumeMounts")).toEqual([
       { name: "files", mountPath: "/config/config.yml", subPath: "file-0", readOnly: true },
     ]);
-    expect(diagnostics.map(({ code }) => code)).toContain("kubernetes.file");
+    expect(diagnostics).toEqual([]);
   });
 
   it("a name that is too long there is refused", () => {
