@@ -15,7 +15,7 @@ export function scheduleOf(reporter: Reporter, manifest: CronJobManifest): strin
     if (!value) continue;
     (field in essential ? reporter.fail : reporter.refuse)("kubernetes.schedule", [field], {
       message: `Kubernetes has no equivalent of ${field}`,
-      help: "use only a cron expression, and check the time in the container",
+      help: `remove ${field}: use only a cron expression, and check the time in the container`,
     });
   }
   if (everySeconds !== undefined) return "";

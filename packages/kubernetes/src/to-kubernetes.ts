@@ -38,8 +38,8 @@ export interface KubernetesExport {
 }
 
 /**
- * The Kubernetes objects for a manifest. There is a warning where Kubernetes does something a
- * little differently, and an error where it would do something else.
+ * The Kubernetes objects for a manifest. There is an error where Kubernetes would do something
+ * else, and a warning for each difference that changes no result or that the caller accepts.
  * A Job becomes a `batch/v1` Job, and a CronJob becomes a `batch/v1` CronJob. A module becomes a
  * ConfigMap with its files and, for each container, a Deployment, CronJob or Job.
  * Throws a `RangeError` if an id in `user` is not a whole number from 0 to 2^31 - 1.

@@ -332,6 +332,7 @@ it.each([
     code: "kubernetes.schedule",
     severity: "error",
     pointer: `/${Object.keys(fields)[0]}`,
+    help: expect.stringContaining(`remove ${Object.keys(fields)[0]}`),
   };
   expect(toKubernetes(cronJob(fields))).toMatchObject({
     diagnostics: expect.arrayContaining([expect.objectContaining(error)]),
