@@ -14,6 +14,11 @@ const ROOT = join(import.meta.dirname, "../../..");
 const IMAGE = "docker.io/library/busybox:1.36";
 const WAIT = { timeout: 90_000, interval: 2_000 };
 
+/** The differences that the manual's manifests have in Kubernetes. */
+const ACCEPTED = ["command", "daylight-saving", "environment", "gate", "no-equal", "policy"].map(
+  (code) => `kubernetes.${code}`,
+);
+
 interface Stored {
   readonly kind: string;
   readonly metadata: { name: string; namespace: string; uid: string; generation?: number };
@@ -39,9 +44,10 @@ describe.skipIf(etcd === "" || serverBin === "")("a Kubernetes control plane", (
   it("starts a run that is half an hour late, with a pod that is restricted", async () => {
     createNamespaces(["late"], { "pod-security.kubernetes.io/enforce": "restricted" });
     const minutesAgo = (minutes: number): Date => new Date(Date.now() - minutes * 60_000);
+    const due = minutesAgo(30);
     const manifest = parseManifest({
       name: "hourly",
-      schedule: `${minutesAgo(30).getUTCMinutes()} * * * *`,
+      schedule: `${due.getUTCMinutes()} * * * *`,
       concurrencyPolicy: "Forbid",
       missed: "Latest",
       startingDeadlineSeconds: 21_600,
@@ -53,7 +59,9 @@ describe.skipIf(etcd === "" || serverBin === "")("a Kubernetes control plane", (
     const cronJob = ["-n", "late", "cronjob/hourly", "--subresource=status"];
     cluster.kubectl(["patch", ...cronJob, "--type=merge", "-p", patch]);
     const pods = () => cluster.kubectl(["get", "pods", "-n", "late", "-o", "name"]);
-    await vi.waitFor(() => expect(pods()).toMatch(/^pod\/hourly-\d+-\w+\n$/), WAIT);
+    // An exported script derives MESH_SCHEDULED_AT from the minutes in the Job's name.
+    const pod = new RegExp(`^pod/hourly-${Math.floor(due.getTime() / 60_000)}-\\w+\\n$`);
+    await vi.waitFor(() => expect(pods()).toMatch(pod), WAIT);
   });
 
   it("takes the manual's manifests twice and changed, and they import again", async () => {
@@ -74,8 +82,9 @@ describe.skipIf(etcd === "" || serverBin === "")("a Kubernetes control plane", (
       const imported = await mesh(["import", "kubernetes", "-"], { stdin: JSON.stringify(object) });
       expect(imported.exitCode, imported.err).toBe(0);
       const [back] = parseAllDocuments(imported.out).map((one) => parseManifest(one.toJS()));
-      expect(back && toKubernetes(back).objects[0]?.spec).toEqual(
-        toKubernetes(manifest, { accept: ["kubernetes.no-equal"] }).objects[0]?.spec,
+      const options = { accept: ACCEPTED, user: { uid: 1000, gid: 1000 } };
+      expect(back && toKubernetes(back, options).objects[0]?.spec).toEqual(
+        toKubernetes(manifest, options).objects[0]?.spec,
       );
     }
 
@@ -120,7 +129,7 @@ async function render(manifest: Manifest, namespace: string): Promise<string> {
   const claims = (manifest.kind === "Module" ? manifest.resources : []).flatMap((one) =>
     one.type === "directory" ? ["--claim", `${one.path}=data`] : [],
   );
-  const accepted = ["no-equal", "gate"].map((code) => `--accept=kubernetes.${code}`);
+  const accepted = ACCEPTED.map((code) => `--accept=${code}`);
   const flags = ["-n", namespace, "--user", "1000:1000", ...claims, ...accepted];
   const stdin = JSON.stringify(manifest);
   const ran = await mesh(["render", "--to", "kubernetes", "-", ...flags], { stdin });
