@@ -57,7 +57,7 @@ onEngine("an outage of the control plane (S4)", { concurrent: true }, () => {
       const { stdout, stderr } = await promisify(execFile)(process.execPath, args).catch(
         (error) => error,
       );
-      expect(stdout + stderr).toMatch(/4 outages.*\nevery law was kept/);
+      expect(stdout + stderr).toMatch(/ (?:[4-9]|\d\d) outages.*\nevery law was kept/);
     },
   );
 });

@@ -145,14 +145,21 @@ async function responsesToReader(
     return (names[kind] ?? []).flatMap((name) => expand(path.replace(parameter, name)));
   };
   const ago = (minutes: number) => new Date(Date.now() - minutes * 60_000).toISOString();
-  const values: Record<string, string> = { from: ago(10), to: ago(0), preview: "true" };
+  const values: Record<string, string> = {
+    from: ago(10),
+    to: ago(0),
+    preview: "true",
+    replace: "true",
+  };
   const document = await (await fetch(`${operator.MESH_SERVER}/openapi.json`)).json();
   const { paths } = document as { paths: Record<string, Record<string, Operation>> };
   const leaks: string[] = [];
   for (const [template, operations] of Object.entries(paths)) {
     for (const [method, { parameters = [] }] of Object.entries(operations)) {
       const query = parameters
-        .filter((one) => one.in === "query" && (one.required || one.name === "preview"))
+        .filter(
+          (one) => one.in === "query" && (one.required || /^(?:preview|replace)$/.test(one.name)),
+        )
         .map(({ name }) => `${name}=${values[name]}`);
       const isPreview = query.includes("preview=true");
       for (const path of expand(template)) {
