@@ -44,7 +44,8 @@ try {
     fs.opendirSync(given).closeSync();
   } catch (error) {
     // The Job's user may have access that the agent lacks.
-    if (error.code !== "EACCES") print({ problem: error.message });
+    const isFile = error.code === "ENOTDIR" && fs.statSync(given).isFile();
+    if (error.code !== "EACCES" && !isFile) print({ problem: error.message });
   }
   print({ resolved: resolve(given) });
   const mounted = rows("/proc/self/mountinfo")

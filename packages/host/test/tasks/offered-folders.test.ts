@@ -39,8 +39,9 @@ it.each(["#/dev/c @/my\\040disk ext4", "/dev/c @/my ext4"])("%j is no obstacle",
   expect(await check("link/photos", line)).toBe(at("my disk/photos"));
 });
 
-it("a file is refused", async () => {
-  await expect(check("fstab", "")).rejects.toThrow("ENOTDIR");
+it("a file can be offered, but no device", async () => {
+  expect(await check("fstab", "")).toBe(at("fstab"));
+  expect((await folderProbe({ signal })("/dev/null")).problem).toContain("ENOTDIR");
 });
 
 it("checks of one path share a probe, and a later one has its own", async () => {
