@@ -13,7 +13,7 @@ const arrows = {
   placement: [],
   text: [],
   zones: ["cron"],
-  importers: ["input", "cron", "declaration", "kubernetes"],
+  importers: ["input", "cron", "declaration", "jobs", "kubernetes"],
   concurrency: ["input", "cron"],
   declaration: ["input", "cron", "jobs", "concurrency"],
   protocol: ["views", "jobs", "concurrency", "declaration"],
@@ -63,6 +63,8 @@ const layers = {
   "packages/concurrency": [".", "decide explain flow", "edit", "parse", "model"],
 
   "packages/declaration": [".", "yaml host", "manifest", "shape", "values", "model"],
+
+  "packages/importers": [".", "crontab kubernetes ofelia", "finish", "shell", "model"],
 
   "packages/scheduler": [
     ".",

@@ -1,5 +1,5 @@
 import { timetable } from "@mesh/cron";
-import type { Entry, Search } from "./entry.ts";
+import type { Entry, Search } from "./model/entry.ts";
 
 /** One start: when the other program would make it, when Mesh does, and by which manifest. */
 export interface NextStart {

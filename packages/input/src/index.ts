@@ -19,7 +19,7 @@ export { isLabel } from "./label.ts";
 export { editDistance, foldWord, nearestName, renameHelp } from "./nearest-name.ts";
 export { type ParsedInstant, parseInstant } from "./parse-instant.ts";
 export { isPathWithin } from "./path-within.ts";
-export { hideSecrets, isSecretVariable } from "./secret-text.ts";
+export { findSecrets, hideSecrets, isSecretVariable } from "./secret-text.ts";
 export {
   type Check,
   checkText,

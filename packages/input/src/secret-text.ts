@@ -22,16 +22,42 @@ export function hideSecrets(
   return { text: shown, names: [...names] };
 }
 
+/** Where a text has secrets, from its start. A switch such as `use_token=1` is none. */
+export function findSecrets(
+  text: string,
+): readonly { readonly name: string; readonly at: number; readonly value: string }[] {
+  const found = patterns().flatMap(({ find, name }) =>
+    [...text.matchAll(find)].map(({ 1: before = "", 2: own = "", 3: value = "", index }) => {
+      return { name: name ?? own.replace(/^-+/, ""), at: index + before.length, value };
+    }),
+  );
+  const secrets = found.filter(({ value }) => !isElsewhere(value) && !SWITCH.test(value));
+  return secrets.sort((a, b) => a.at - b.at);
+}
+
+const SWITCH = /^(?:[01]|true|false|yes|no|on|off)$/i;
+
 /** Whether a variable's name or value suggests a secret. A switch such as `USE_TOKEN=1` is none. */
 export function isSecretVariable(name: string, value: string): boolean {
-  if (/^(?:[01]|true|false|yes|no|on|off)$/i.test(value)) return false;
+  if (SWITCH.test(value)) return false;
   const hasSecretName = new RegExp(`${WORDS}$`, "i").test(name);
   return (hasSecretName && !isElsewhere(value)) || hideSecrets(value).names.length > 0;
 }
 
 /** What is read from somewhere else is no secret itself: `$TOKEN`, `$(cat …)`, a path. */
 const isElsewhere = (value: string): boolean =>
-  /^"?[$`]|^["']?(?:~|\.\.?|\/[a-z][a-z\d._-]*)\/|^["']*$/.test(value);
+  /^(?:['\\]?")?[$`]|^["'\\]*(?:\$\{?SECRET_|\0|$)/.test(value) ||
+  /^["']?(?:~|\.\.?|\/[a-z][a-z\d._-]*)\//.test(value);
+
+/** The short option that precedes a password, by program. */
+const PASSWORD_OPTIONS: Readonly<Record<string, string>> = {
+  "mongo(?:sh|dump|restore|export|import)?|(?:docker|podman) login": "-p\\s*",
+  "(?:redis|valkey)-cli": "-a\\s+",
+  "ldap(?:search|add|modify|delete)": "-w\\s+",
+  "sqlcmd|mosquitto_[ps]ub|ipmitool|(?:un)?zip": "-P\\s+",
+  "7z[ar]?|(?:un)?rar": "-p",
+  "smbclient|lftp": "-U\\s*[\"']?[^\\s%,]+[%,]",
+};
 
 /** Each finds what precedes a secret, its name if it has one there, and the secret. */
 function patterns(): readonly { readonly find: RegExp; readonly name?: string | undefined }[] {
@@ -45,8 +71,14 @@ function patterns(): readonly { readonly find: RegExp; readonly name?: string | 
     [String.raw`(?<!\S)--(?!no-)([\w-]{0,100}${WORDS})\s+(?=[^\s-])`],
     [String.raw`\b(?:mysql|mariadb)${more}-p`, "password"],
     [String.raw`\bsshpass\s+-p\s*`, "password"],
-    [String.raw`\bcurl${more}(?:-u|--user)[\s=]*["']?[^\s:"']+:`, "password"],
-    [String.raw`\bauthorization:\s*(?:basic|bearer)\s+`, "authorization"],
+    ...Object.entries(PASSWORD_OPTIONS).map(([programs, option]): [string, string] => [
+      String.raw`\b(?:${programs})(?=\s)${more}${option}(?=[^\s-])`,
+      "password",
+    ]),
+    [String.raw`\bcurl${more}(?:-[a-z]*u|--user)[\s=]*["']?[^\s:"']+:`, "password"],
+    [String.raw`\bauthorization:\s*(?:basic|bearer|token)\s+`, "authorization"],
+    ["[?&](?:key|auth|sig|signature|pwd?)=", "key"],
+    [String.raw`(?:hooks\.slack\.com/services/|/api/webhooks/|api\.telegram\.org/bot)`, "token"],
   ];
   return [
     ...places.map(([before, name]) => {

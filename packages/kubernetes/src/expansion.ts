@@ -6,14 +6,3 @@
 export function escapeExpansion(text: string): string {
   return text.replace(/\$(?=[$(])/g, "$$$$");
 }
-
-/**
- * How Kubernetes expands a string: `$$` is `$`, and `$(NAME)` is the value of the variable. It
- * stays as it is if there is no such variable.
- */
-export function expandVariables(text: string, variables: Readonly<Record<string, string>>): string {
-  return text.replace(/\$\$|\$\(([^)]*)\)/g, (found, name: string | undefined) => {
-    if (name === undefined) return "$";
-    return Object.hasOwn(variables, name) ? (variables[name] as string) : found;
-  });
-}

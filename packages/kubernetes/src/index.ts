@@ -1,8 +1,6 @@
 export { formatKubernetesYaml } from "./format.ts";
-export { fromKubernetes, type KubernetesImport } from "./from-kubernetes.ts";
-export { normalizeMountPath } from "./mounts.ts";
-export type { PodUser } from "./pod.ts";
-export type { HostPathMount, KubernetesCode } from "./reporter.ts";
+export { DEFAULT_USER, isLatest, type PodUser, UNREACHABLE } from "./pod.ts";
+export type { KubernetesCode } from "./reporter.ts";
 export {
   type KubernetesExport,
   type KubernetesObject,

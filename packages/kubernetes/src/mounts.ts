@@ -32,13 +32,3 @@ export function noteClaim(reporter: Reporter, path: Path, claim: string): void {
     help: "create it, and copy the data from the node into it, before you apply the export",
   });
 }
-
-/** The path as a container runtime resolves it: absolute, without `.`, `..` or extra slashes. */
-export function normalizeMountPath(path: string): string {
-  const parts: string[] = [];
-  for (const part of path.split("/")) {
-    if (part === "..") parts.pop();
-    else if (part !== "" && part !== ".") parts.push(part);
-  }
-  return `/${parts.join("/")}`;
-}

@@ -36,7 +36,7 @@ export type EnvironmentEntry =
 export const UNREACHABLE = "node.kubernetes.io/unreachable";
 
 /** The ids of `nonroot` in distroless images. Like Mesh, an export ignores the image's user. */
-const UNPRIVILEGED: PodUser = { uid: 65_532, gid: 65_532 };
+export const DEFAULT_USER: PodUser = { uid: 65_532, gid: 65_532 };
 
 export const LABELS = { "app.kubernetes.io/managed-by": "mesh" } as const;
 
@@ -61,8 +61,8 @@ export function fieldVariable(name: string, fieldPath: string): EnvironmentEntry
  * privileges, no capabilities, only the default system calls, and no token for the cluster.
  */
 export function podSpec(work: Work, restartPolicy: "Never" | "Always"): object {
-  const { name, image, imagePullPolicy, environment, volumes, mounts, placement } = work;
-  const { uid, gid } = work.user ?? UNPRIVILEGED;
+  const { name, image, imagePullPolicy, volumes, mounts, placement } = work;
+  const { uid, gid } = work.user ?? DEFAULT_USER;
   return {
     restartPolicy,
     automountServiceAccountToken: false,
@@ -82,7 +82,7 @@ export function podSpec(work: Work, restartPolicy: "Never" | "Always"): object {
         image,
         ...(imagePullPolicy === undefined ? {} : { imagePullPolicy }),
         ...commandLine(work),
-        env: withHome(environment),
+        env: withHome(work),
         ...resourcesOf(work.resources),
         securityContext: {
           allowPrivilegeEscalation: false,
@@ -95,9 +95,13 @@ export function podSpec(work: Work, restartPolicy: "Never" | "Always"): object {
   };
 }
 
-/** Mesh gives every container a writable home. A uid without an account would get `/`. */
-function withHome(environment: Work["environment"]): Work["environment"] {
-  const hasHome = environment.some(({ name }) => name === "HOME");
+/**
+ * Mesh gives every container a writable home, and a uid without an account would get `/`. An image
+ * may keep its home in a claim, so a pod with one keeps the image's.
+ */
+function withHome({ environment, volumes }: Work): Work["environment"] {
+  const hasClaim = volumes.some((volume) => "persistentVolumeClaim" in volume);
+  const hasHome = hasClaim || environment.some(({ name }) => name === "HOME");
   return hasHome ? environment : [variable("HOME", "/tmp"), ...environment];
 }
 

@@ -1,21 +1,20 @@
 import { existsSync } from "node:fs";
 import { mkdir, open, rm } from "node:fs/promises";
 import { join, resolve } from "node:path";
-import type { Diagnostic, Manifest } from "@mesh/declaration";
+import type { Manifest } from "@mesh/declaration";
 import { formatManifestYaml } from "@mesh/declaration/yaml";
 import {
   type Entry,
+  type Fault,
   hasMoved,
   hideSecrets,
-  maskEntrySecrets,
   type NextStart,
   nextStarts,
-  secretAdvice,
 } from "@mesh/importers";
 import { formatDiagnostic } from "@mesh/input";
 import { badInput, CommandError, cannot } from "../errors/command-error.ts";
 import { parseCount } from "../input/instants.ts";
-import { errorCount, manifestName } from "../input/manifest-files.ts";
+import { manifestName } from "../input/manifest-files.ts";
 import { nameOfGiven } from "../input/text-files.ts";
 import { type Paint, printable } from "../output/paint.ts";
 import { type Column, tableLines } from "../output/table.ts";
@@ -23,7 +22,7 @@ import { type Clockface, localText } from "../output/times.ts";
 import type { Context } from "../runtime/command-context.ts";
 import { show } from "../runtime/command-context.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
-import { offerLines } from "./host-access.ts";
+import { offerLines } from "./offer-lines.ts";
 
 /** The output options of an import. */
 export interface ReportOptions {
@@ -44,14 +43,12 @@ export interface Source {
 export async function reportImport(
   context: Context,
   options: ReportOptions,
-  { entries: given, ...source }: Source & { readonly entries: readonly Entry[] },
+  { entries, ...source }: Source & { readonly entries: readonly Entry[] },
 ): Promise<void> {
   const { surroundings, json } = context;
-  const entries = given.map(maskEntrySecrets);
   const limit = parseCount(options.count, { option: "--count", least: 0, most: 1000, usual: 3 });
   const search = { after: surroundings.now(), limit, zones: surroundings.zones };
   const next = entries.map((entry) => nextStarts(entry, search));
-  const found = entries.flatMap((entry) => entry.faults);
   const manifests = entries.flatMap((entry) =>
     entry.manifests.map((manifest) => ({ manifest, text: documentOf(manifest, entry) })),
   );
@@ -61,40 +58,60 @@ export async function reportImport(
   const data = entries.map((entry, at) => ({
     place: entry.place,
     manifests: entry.manifests,
-    notes: notesOf(entry),
-    warnings: entry.warnings ?? [],
+    notes: entry.notes,
+    steps: entry.steps,
     faults: entry.faults,
     ...(entry.offers && { offers: entry.offers }),
     next: next[at],
   }));
   const printed = manifests.length === 0 ? [] : [documents.join("---\n").trimEnd()];
   show(context, data, () => (options.into === undefined ? printed : written));
-  if (!json) for (const line of warningLines(entries)) surroundings.terminal.err(printable(line));
-  if (!json)
-    for (const line of comparison(context, next.flat(), source)) surroundings.terminal.err(line);
-  if (!json) for (const line of secretLines(entries)) surroundings.terminal.err(printable(line));
-  if (!json) for (const line of offerLines(entries)) surroundings.terminal.err(printable(line));
-  if (found.length > 0) throw leftOut(found, manifests.length, source);
+  const summary = () => [
+    ...skippedLines(entries),
+    ...comparison(context, next.flat(), source),
+    ...stepLines(entries),
+    ...offerLines(entries).map(printable),
+  ];
+  for (const line of json ? [] : summary()) surroundings.terminal.err(line);
+  if (entries.some(({ faults }) => faults.length > 0)) throw leftOut(entries, source);
   if (manifests.length === 0) {
     throw badInput("import.empty", `${nameOfGiven(source.file)} contains nothing to import`);
   }
 }
 
-function notesOf({ warnings = [], notes }: Entry): readonly string[] {
-  return [...warnings, ...notes];
+/** The notes of what has neither a manifest, whose comments would show them, nor an error. */
+function skippedLines(entries: readonly Entry[]): readonly string[] {
+  const skipped = entries.filter(({ manifests, faults }) => manifests.length + faults.length === 0);
+  const lines = merged("note", skipped, ({ notes }) => notes);
+  return lines.length === 0 ? [] : [...lines, ""];
 }
 
-/** Warnings also go to standard error: nobody sees comments that are piped to `mesh apply`. */
+/** Steps also go to standard error: nobody sees comments that are piped to `mesh apply`. */
+function stepLines(entries: readonly Entry[]): readonly string[] {
+  const lines = merged("to do", entries, ({ steps }) => steps);
+  return lines.length === 0 ? [] : ["", ...lines];
+}
 
-function warningLines(entries: readonly Entry[]): readonly string[] {
-  const places = new Map<string, string[]>();
-  for (const { place, warnings = [] } of entries) {
-    for (const text of warnings) places.set(text, [...(places.get(text) ?? []), place]);
-  }
-  const lines = [...places].flatMap(([text, all]) =>
-    `warning: ${all.join(", ")}: ${text.replaceAll("\n", "\n  ")}`.split("\n"),
+/** Each text once, after all the places that have it. */
+function merged(
+  label: string,
+  entries: readonly Entry[],
+  textsOf: (entry: Entry) => readonly string[],
+): readonly string[] {
+  const places = new Map<string, Set<string>>();
+  for (const entry of entries)
+    for (const text of textsOf(entry))
+      places.set(text, (places.get(text) ?? new Set()).add(entry.place));
+  return [...places].flatMap(([text, all]) =>
+    `${label}: ${listOf([...all])}: ${text.replaceAll("\n", "\n  ")}`.split("\n").map(printable),
   );
-  return lines.length === 0 ? [] : [...lines, ""];
+}
+
+const MOST_PLACES = 10;
+
+function listOf(places: readonly string[]): string {
+  const rest = places.length - MOST_PLACES;
+  return places.slice(0, MOST_PLACES).join(", ") + (rest > 0 ? ` and ${rest} more` : "");
 }
 
 function comparison(
@@ -135,41 +152,55 @@ function startLines(
   return tableLines(starts, columns, paint);
 }
 
-/** Lists the secrets that the manifests now contain, and where they belong instead. */
-function secretLines(entries: readonly Entry[]): readonly string[] {
-  const holders = entries.filter(({ secrets = [] }) => secrets.length > 0);
-  if (holders.length === 0) return [];
-  const names = new Set(holders.flatMap(({ secrets = [] }) => secrets));
-  const locations = holders.map(({ place }) => place).join(", ");
-  return ["", `warning: ${locations}: ${secretAdvice([...names], holders[0])}`].flatMap((text) =>
-    text.split("\n"),
-  );
-}
-
 /** Reports what was left out, with exit code 3 if anything else was imported. */
-function leftOut(
-  found: readonly Diagnostic[],
-  manifests: number,
-  { file, text }: Source,
-): CommandError {
+function leftOut(entries: readonly Entry[], { file, text }: Source): CommandError {
+  const failed = entries.filter(({ faults }) => faults.length > 0);
+  const found = failed.flatMap(({ faults }) => faults);
+  const causes = new Map<string, { fault: Fault; places: Set<string> }>();
+  for (const fault of found) {
+    const key = JSON.stringify([fault.message, fault.help, fault.range]);
+    const cause = causes.get(key) ?? { fault, places: new Set() };
+    cause.places.add(fault.pointer ?? "");
+    causes.set(key, cause);
+  }
   // The length is unchanged, so that offsets stay valid.
   const { text: shown } = hideSecrets(text, (value) => "*".repeat(value.length));
-  const place = { text: shown, file: nameOfGiven(file) };
-  const frames = found.map((diagnostic) => formatDiagnostic(diagnostic, place));
-  const imported = manifests === 0 ? "nothing" : "all else";
+  const frames = [...causes.values()].map(({ fault, places }) =>
+    formatDiagnostic(
+      { ...fault, pointer: listOf([...places]) },
+      { text: shown, file: nameOfGiven(file) },
+    ),
+  );
+  const isPartial = entries.some(({ manifests }) => manifests.length > 0);
+  const imported = isPartial ? "all else" : "nothing";
   return new CommandError({
-    exitCode: manifests === 0 ? 2 : 3,
+    exitCode: isPartial ? 3 : 2,
     code: "import.left-out",
-    message: `${errorCount(found.length)}; ${imported} was imported`,
+    message: `left out: ${listOf(failed.map(({ place }) => place))}; ${imported} was imported`,
+    help: rerunAdvice(found),
     diagnostics: found,
     frames,
   });
 }
 
+/** All options that the next run needs. Those that give something up are listed apart. */
+function rerunAdvice(faults: readonly Fault[]): string | undefined {
+  const unique = (words: readonly string[]): string => [...new Set(words)].join(" ");
+  const options = unique(faults.flatMap((fault) => fault.options ?? []));
+  const accepted = unique(
+    faults.flatMap(({ options, accept }) => (accept && !options ? `--accept ${accept}` : [])),
+  );
+  const parts = [
+    options && `run the command again with ${options}`,
+    accepted && `if these differences do not matter, add ${accepted}`,
+  ];
+  return parts.filter(Boolean).join("; ") || undefined;
+}
+
 /** A manifest as YAML, below what it was and what changes. */
 function documentOf(manifest: Manifest, entry: Entry): string {
   const { place, original } = entry;
-  const points = notesOf(entry).flatMap((note) =>
+  const points = [...new Set([...entry.steps, ...entry.notes])].flatMap((note) =>
     note.split("\n").map((line, at) => `${at === 0 ? "-" : " "} ${oneLine(line)}`),
   );
   const comment = [`From ${place}:`, ...original].map(oneLine).concat(points);

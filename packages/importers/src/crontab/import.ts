@@ -1,0 +1,223 @@
+import { dialectStarts, type TimingLine } from "@mesh/cron/crontab";
+import type { Diagnostic, JobTemplate } from "@mesh/declaration";
+import { finish } from "../finish/entries.ts";
+import { createDraft, type Draft, type Obstacle, userWithIds, type Work } from "../model/draft.ts";
+import {
+  type Entry,
+  type HostMount,
+  type ImportOptions,
+  NEVER_LATE,
+  placementOf,
+  UNRESERVED,
+  UNUSED_IMAGE,
+} from "../model/entry.ts";
+import { numbered } from "../model/names.ts";
+import { type CronProgram, checkAmbiguity, programOf, readLines } from "./cron-programs.ts";
+import { exclusionsOf } from "./flock.ts";
+import { nameOfLine } from "./identity.ts";
+import { checkInImage } from "./image-checks.ts";
+import { processOf } from "./process.ts";
+import { hasUserColumn, isUserName, mayHaveUsers, ownerAt } from "./user-column.ts";
+
+interface CrontabOptions extends ImportOptions {
+  /** The time zone of the machine that the crontab comes from. */
+  readonly timeZone: string;
+  /** Whether each line names a user, as in `/etc/crontab`. Detected if absent. */
+  readonly userColumn?: boolean | undefined;
+  /** Where the crontab was read from, as a hint for `userColumn` and `user`. */
+  readonly path?: string | undefined;
+  /** Whose lines are imported. */
+  readonly user?: string | undefined;
+  /** The host folders that every line gets. */
+  readonly folders?: readonly HostMount[] | undefined;
+  /** The program that ran it. If absent, a standard header can show it. */
+  readonly cron?: CronProgram | undefined;
+}
+
+/** The options, and what the whole crontab says about its lines. */
+interface Context extends CrontabOptions {
+  /** The users of the lines that are imported. */
+  readonly users: readonly string[];
+  readonly mayHaveUsers: boolean;
+  readonly exclusionOf: ReturnType<typeof exclusionsOf>;
+}
+
+/** The lines of a crontab as CronJobs, in their order. */
+export function importCrontab(text: string, options: CrontabOptions): readonly Entry[] {
+  const { path, user = ownerAt(path), cron = programOf(text), folders = [], placement } = options;
+  const { userColumn = hasUserColumn(text, path, user) } = options;
+  const all = readLines(text, { cron, userColumn });
+  const isSelected = (line: TimingLine) => (line.user ?? user) === (user ?? line.user);
+  const lines = all.filter(isSelected);
+  const isDecided = userColumn || options.userColumn !== undefined || user !== undefined;
+  const context: Context = {
+    ...options,
+    user,
+    cron,
+    users: [...new Set(lines.flatMap((line) => line.user ?? user ?? []))],
+    mayHaveUsers: !isDecided && mayHaveUsers(lines.flatMap(({ command }) => command ?? [])),
+    exclusionOf: exclusionsOf(lines, { folders, isPinned: placement !== undefined }),
+  };
+  const source = text.split("\n").map((line) => line.trim());
+  const drafts = all.map((line) => {
+    const at = { place: `line ${line.line}`, original: withComments(source, line.line) };
+    const draft = createDraft({ ...at, code: "import.crontab" }, options);
+    const errors = line.notes.filter(({ severity }) => severity === "error");
+    if (!isSelected(line)) draft.notes.push(`it is a line of ${line.user}, not of ${user}`);
+    else if (errors[0]?.found === "@reboot") draft.leaveOut(AT_BOOT);
+    else if (errors.length > 0) draft.faults.push(...errors.map(betterHelp));
+    else if (line.schedule === undefined) draft.notes.push(...line.notes.map((one) => one.message));
+    else convert(line, context, draft);
+    return draft;
+  });
+  numberTwins(drafts);
+  return finish(drafts, options);
+}
+
+function convert(line: TimingLine, context: Context, draft: Draft): void {
+  const { image, placement, folders = [], cron } = context;
+  const { schedule = "", command, input, timeZone = context.timeZone, dst } = line;
+  if (!checkFields(line, context, draft) || command === undefined) return;
+  const user = line.user ?? context.user;
+  const settings = { ...context.variables, ...line.environment };
+  const hasImage = image !== undefined;
+  const cronCommand = { command, input, user, settings, hasImage, timeZone: context.timeZone };
+  const { policy, locks } = hasImage
+    ? context.exclusionOf(line, draft)
+    : { policy: NEVER_LATE, locks: [] };
+  if (hasImage) {
+    checkInImage(cronCommand, { folders, locks, startsAtHome: cron !== "supercronic" }, draft);
+  }
+  const template: JobTemplate = {
+    image: image ?? UNUSED_IMAGE,
+    ...processOf(cronCommand),
+    resources: UNRESERVED,
+    placement: placementOf(placement, hasImage ? "container" : "host"),
+  };
+  const name = nameOfLine(template);
+  draft.work = { template, mounts: folders, user: accountOf(user, context, draft) };
+  draft.heads = line.timings.map((timing) => {
+    return { kind: "CronJob", name, ...timing, timezone: timeZone, ...policy };
+  });
+  draft.startsThere = (search) =>
+    line.expressions.length === 0
+      ? []
+      : dialectStarts(schedule, { dialect: "vixie", ...search, timeZone, dst });
+  addNotes(line, context, draft);
+}
+
+/** Whether the line has a command. Also checks what decides how it is read, and where it runs. */
+function checkFields(line: TimingLine, context: Context, draft: Draft): boolean {
+  const code = "crontab.fields";
+  if (line.command === undefined) {
+    const help = "write the command after the schedule";
+    draft.leaveOut({ code, message: "the line has no command", help });
+    return false;
+  }
+  if (line.user !== undefined && !isUserName(line.user)) {
+    const [message, help] = ["the line has no user", "add it, or say that no line has one"];
+    draft.leaveOut({ code, message, help, options: ["--no-system"] });
+    return false;
+  }
+  if (context.image === undefined && context.placement === undefined) {
+    draft.leaveOut({
+      message: "nothing says where it runs, and another machine has other files and programs",
+      help: "give an --image with its programs, or select the raw-exec node of its machine",
+      options: ["--on host=<name>"],
+    });
+  }
+  if (context.mayHaveUsers) {
+    draft.leaveOut({
+      message: "the first word of its command can be a user or a program",
+      help: "use --no-system for a program, and for a user",
+      options: ["--system"],
+    });
+  }
+  if (context.cron === undefined) checkAmbiguity(line, draft);
+  return true;
+}
+
+/** The user that a node must offer. `--run-as` gives the ids of one user, and of no other. */
+function accountOf(
+  user: string | undefined,
+  { runAs, users }: Context,
+  draft: Draft,
+): Work["user"] {
+  if (user === undefined) return userWithIds(runAs);
+  if (runAs === undefined) return user === "root" ? { name: user, uid: 0, gid: 0 } : { name: user };
+  if (users.length > 1) {
+    draft.leaveOut({
+      message: `--run-as has the ids of one user, but the lines belong to ${users.join(", ")}`,
+      help: "remove --run-as, or select that user's lines",
+      options: ["--user <name>"],
+    });
+  } else if (runAs.uid === 0 && user !== "root") {
+    const help = `remove --run-as, or give the ids that id ${user} prints`;
+    draft.leaveOut({ message: `--run-as would run a line of ${user} as root`, help });
+  }
+  // The offer named root must not get other ids, since other imports name it too.
+  return user === "root" ? userWithIds(runAs) : { name: user, ...runAs };
+}
+
+function addNotes(
+  line: TimingLine,
+  { image, user, runAs }: Context,
+  { notes, steps }: Draft,
+): void {
+  const { environment: { MAILTO = "", LOGNAME } = {}, timings } = line;
+  notes.push(...line.notes.map(({ message }) => message));
+  if (timings.length > 1) notes.push("it needs two manifests: apply and delete both together");
+  if (LOGNAME !== undefined) notes.push("the setting LOGNAME is ignored, as under cron");
+  if (image !== undefined) notes.push(`it runs in ${image}, which must have its programs`);
+  if ((line.user ?? user ?? runAs) === undefined) {
+    const account = image ? "" : "the agent's user, or, if that is root, as ";
+    notes.push(`it runs as ${account}an unprivileged user;\n--user names another`);
+  }
+  if (MAILTO === "") return;
+  steps.push(
+    `cron mailed its output to ${MAILTO}; here mesh logs shows it,\n` +
+      "and an alert reports a failure: docs/fleet/alerts.md",
+  );
+}
+
+/** Numbers the CronJobs with one identity by their times, so that their order does not matter. */
+function numberTwins(drafts: readonly Draft[]): void {
+  const timed = drafts.flatMap((draft) =>
+    draft.heads.map((head, index) => ({ draft, index, head, key: JSON.stringify(head) })),
+  );
+  const counts = new Map<string, number>();
+  for (const { draft, index, head } of timed.sort((a, b) => (a.key < b.key ? -1 : 1))) {
+    const count = counts.get(head.name) ?? 0;
+    counts.set(head.name, count + 1);
+    draft.heads = draft.heads.with(index, { ...head, name: numbered(head.name, count) });
+  }
+}
+
+const AT_BOOT: Obstacle = {
+  code: "crontab.no-equal",
+  message: "@reboot is no time of day, so the line must stay with its machine",
+  help: "start the command from a systemd unit, or leave this line in the crontab",
+  accept: "@reboot",
+};
+
+/** Replaces advice for callers of the library with advice that someone who imports can follow. */
+function betterHelp(error: Diagnostic): Diagnostic {
+  if (!error.help?.includes("dialect")) return error;
+  // Removing a field is not enough: programs with six fields also number weekdays differently.
+  const help =
+    "a crontab has no seconds or year: write a CronJob with this schedule, " +
+    "and set its dialect to the program that ran it";
+  return { ...error, help };
+}
+
+const MOST_COMMENTS = 3;
+
+/** The line, and a short comment directly above it; a long one is about the whole crontab. */
+function withComments(source: readonly string[], line: number): readonly string[] {
+  let from = line - 1;
+  while (from > 0 && /^#+\s*[^#\s]/.test(source[from - 1] ?? "")) from--;
+  const comments = source.slice(from, line - 1).map((text) => text.replace(/^#+\s*/, ""));
+  const isAbout =
+    comments.length <= MOST_COMMENTS && !comments.some((text) => /^m\s+h\s/.test(text));
+  return [...(isAbout ? comments : []), source[line - 1] ?? ""];
+}

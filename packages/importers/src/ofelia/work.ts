@@ -1,0 +1,177 @@
+// What an Ofelia job runs, as a container of its own.
+import type { JobTemplate } from "@mesh/declaration";
+import { hideSecrets, isPathWithin } from "@mesh/input";
+import { type Obstacle, userOf, userWithIds, type Work } from "../model/draft.ts";
+import { type ImportOptions, placementOf, UNRESERVED } from "../model/entry.ts";
+import { isSystemPath } from "../model/paths.ts";
+import { anyOf, dataPaths, OPTIONS, program } from "../shell/programs.ts";
+import { commandText, quoteWord } from "../shell/words.ts";
+import { takeEngineNetwork, takeService, takeVariables } from "./compose-service.ts";
+import { flagOf, jsonOr, type Service, textOf, wordsOf } from "./compose-values.ts";
+import { type ContainerContext, takeVolumes } from "./compose-volumes.ts";
+import { findService, type OfeliaJob, type Services } from "./setup.ts";
+
+/** What a job's work is made from, besides its labels. */
+export interface WorkContext extends ContainerContext, ImportOptions {
+  readonly services: Services;
+  /** The names of the services that run Ofelia. */
+  readonly daemons: readonly string[];
+  /** Returns a label, and marks it as carried over. */
+  readonly take: (label: string) => string | undefined;
+}
+
+/** The job in a new container. `undefined` if not even its image is known. */
+export function containerWork(job: OfeliaJob, context: WorkContext): Work | undefined {
+  const { take, placement } = context;
+  const base = baseOf(job, context);
+  if (base === undefined) return undefined;
+  const [command, directory] = [wordsOf(take("command")), take("dir") ?? take("working-dir")];
+  const environment = {
+    ...base.template.environment,
+    ...takeVariables(jsonOr(take("environment")), context),
+  };
+  const template = {
+    ...base.template,
+    ...(command && { command }),
+    environment,
+    placement: placementOf(placement, "container"),
+  };
+  const preparation = directory ? [`cd ${quoteWord(directory)}`] : (base.preparation ?? []);
+  const work = { ...base, template, preparation };
+  if (job.type !== "job-run" && job.type !== "job-service-run") checkSharing(work, context);
+  return { ...work, user: accountOf(work, job, context) };
+}
+
+function baseOf(job: OfeliaJob, context: WorkContext): Work | undefined {
+  const { type, labels, holder } = job;
+  const { take, services, daemons, image, draft } = context;
+  if (type === "job-local") return localWork(services.get(daemons[0] ?? ""), context);
+  if (type !== "job-exec" && labels.has("image")) return newContainer(context);
+  const wanted = take("container") ?? holder;
+  const [name, service] = findService(services, wanted) ?? [];
+  // `docker exec` bypasses the entrypoint of the image.
+  const start = type === "job-exec" ? { entrypoint: [] } : undefined;
+  if (name === undefined || service === undefined) {
+    context.needsDocker({
+      message: `the variables, mounts and networks of the container ${wanted} are not known`,
+      help: job.section ? "give its Compose file with --compose" : "add its service to the file",
+      ...(image && { accept: "container" }),
+    });
+    return image ? { template: { image, ...start, resources: UNRESERVED } } : undefined;
+  }
+  const work = takeService(name, service, context);
+  if (start) draft.notes.push(`it ran inside ${name}; here it has a new container of that image`);
+  const own = start ?? commandLine(service.entrypoint, service.command);
+  const built = service.image === undefined &&
+    image && { image, imagePullPolicy: "IfNotPresent" as const };
+  const user = start ? undefined : textOf(service.user);
+  return {
+    ...work,
+    template: { ...work.template, ...built, ...own },
+    user: user ? userOf(user) : undefined,
+  };
+}
+
+/** A local job ran in Ofelia's container, whose socket and configuration were for Ofelia. */
+function localWork(daemon: Service | undefined, context: WorkContext): Work | undefined {
+  const { daemons, draft, image = textOf(daemon?.image) } = context;
+  if (image === undefined) {
+    const message = "it ran where Ofelia did, and Ofelia's service is not known";
+    const help = "give its Compose file with --compose, or an image with its programs";
+    draft.leaveOut({ message, help, options: ["--image <image>"] });
+    return undefined;
+  }
+  const work = daemon && takeService(daemons[0] ?? "", { ...daemon, image }, context);
+  const mounts = (work?.mounts ?? []).filter(
+    ({ path, target }) => !isSystemPath(path) && !/\.ini$|^\/etc\/ofelia/.test(target),
+  );
+  draft.notes.push(`it ran where Ofelia did; here it has a new container of ${image}`);
+  const template = { resources: UNRESERVED, ...work?.template, image, entrypoint: [] };
+  return { ...work, template, mounts };
+}
+
+function newContainer(context: WorkContext): Work {
+  const { take, draft } = context;
+  const label = take("pull");
+  const pull = label === "always" || (label !== "never" && flagOf(label));
+  // `Always` is no substitute for the default: it fails for an image that exists only locally.
+  if (pull === undefined)
+    draft.notes.push(
+      "only the tag latest is pulled for each run, unless imagePullPolicy is Always",
+    );
+  const { mounts, ...claims } = takeVolumes(jsonOr(take("volume")), false, context);
+  return {
+    template: {
+      image: take("image") ?? "",
+      ...(pull !== undefined && { imagePullPolicy: pull ? "Always" : "IfNotPresent" }),
+      ...commandLine(take("entrypoint"), undefined),
+      resources: UNRESERVED,
+      ...claims,
+    },
+    mounts,
+    networks: takeEngineNetwork(take("network"), context),
+  };
+}
+
+function commandLine(entrypoint: unknown, args: unknown): Partial<JobTemplate> {
+  const [words = [], command = []] = [wordsOf(entrypoint), wordsOf(args)];
+  const isReplaced = entrypoint !== undefined && entrypoint !== null;
+  return {
+    ...(isReplaced && { entrypoint: words[0] === "" ? [] : words }),
+    ...(command.length > 0 && { command }),
+  };
+}
+
+/** Commands that reach a server or a process of their own container, or Docker itself. */
+const USES_CONTAINER = anyOf(
+  String.raw`\b(?:localhost|127\.0\.0\.1)\b`,
+  program("kill|pkill|killall|pgrep|supervisorctl|apachectl|apache2ctl|caddy|docker|s6-svc"),
+  program(`nginx${OPTIONS}-s`),
+  `${program(
+    "psql|pg_dump|pg_dumpall|vacuumdb|reindexdb|mysql\\w*|mariadb[\\w-]*|mongo\\w*|\\w+-cli|influx",
+  )}(?![^;&|]*(?:\\s-h|\\s--host|://))`,
+);
+
+/** Leaves out a job that used what only its running container has. */
+function checkSharing({ template, mounts = [] }: Work, { needsDocker }: WorkContext): void {
+  const { command = [], volumeClaims = [] } = template;
+  const text = hideSecrets(commandText(command)).text;
+  const obstacles: Obstacle[] = dataPaths(text)
+    .filter((path) => ![...mounts, ...volumeClaims].some((one) => isPathWithin(path, one.target)))
+    .map((path) => {
+      return { message: `${path} is no mount, so a new container lacks its data`, accept: path };
+    });
+  if (USES_CONTAINER.test(text)) {
+    const message =
+      "it talks to a server in its container, or to Docker, and a new one has neither";
+    obstacles.push({ message, accept: "localhost" });
+  }
+  obstacles.forEach(needsDocker);
+}
+
+/** The user matters to the host's files, and wherever the source names one. */
+function accountOf(work: Work, job: OfeliaJob, context: WorkContext): Work["user"] {
+  const { take, draft, runAs, services, daemons } = context;
+  const label = job.type === "job-local" ? undefined : take("user");
+  const isStarted = job.type === "job-run" && !job.labels.has("image");
+  const named = (isStarted ? work.user : label && userOf(label)) || userWithIds(runAs);
+  const hasMounts = (work.mounts ?? []).length > 0;
+  const hasClaims = work.template.volumeClaims !== undefined;
+  if (hasClaims || (named === undefined && !hasMounts)) {
+    draft.notes.push("it runs as the node's unprivileged user for Jobs; --run-as names another");
+    if (hasClaims && (hasMounts || named)) {
+      const message = "it would run as an unprivileged user, the only one who can open a claim";
+      draft.leaveOut({ message, help: "give a path for each --volume", accept: "user" });
+    }
+    return undefined;
+  }
+  if (named !== undefined) return named;
+  const isFork = daemons.some((name) => /netresearch/.test(String(services.get(name)?.image)));
+  if (!isStarted && (!isFork || job.type === "job-local")) return userOf("root");
+  draft.leaveOut({
+    message: "it opens the host's files as a user whom the file does not name",
+    help: "give the ids that id prints in its container",
+    options: ["--run-as <uid:gid>"],
+  });
+  return undefined;
+}

@@ -1,0 +1,92 @@
+// Converts between a list of words and the text of a shell command.
+
+/** The words of a command, split as a shell does, but with nothing replaced. */
+export function splitWords(command: string): readonly string[] {
+  const words = command.match(/(?:\\.|"(?:\\.|[^"\\])*"|'[^']*'|[^\s"'\\])+|["'\\]/gs) ?? [];
+  return words.map((word) =>
+    word.replace(/\\(.)|"((?:\\.|[^"\\])*)"|'([^']*)'/gs, (_, escaped, double, single) =>
+      escaped !== undefined ? escaped : (single ?? double.replace(/\\(["\\$`])/g, "$1")),
+    ),
+  );
+}
+
+/** A word as a shell reads it, with an expansion for each reference to a variable. */
+export function quoteWord(word: string): string {
+  // An option stays outside the quotes, where the search for passwords expects it.
+  const [option = ""] = /^-(?:p|-?[\w-]+=)/.exec(word) ?? [];
+  const parts = word
+    .slice(option.length)
+    .split("\0")
+    .map((part, index) => {
+      if (index % 2 === 1) return `"$${part}"`;
+      return /^[\w@%+:,./-]*$/.test(part) ? part : `'${part.replaceAll("'", "'\\''")}'`;
+    });
+  return option + parts.join("") || "''";
+}
+
+export const isShell = (program = ""): boolean => /(?:^|\/)(?:a|ba|da|k|z)?sh$/.test(program);
+
+/** The index of the last word that a shell runs as a script, as in `sh -ec SCRIPT`, or -1. */
+export function scriptIndex(words: readonly string[]): number {
+  let found = -1;
+  let isInShell = false;
+  for (const [index, word] of words.entries()) {
+    if (isInShell && /^-[a-z]*c[a-z]*$/.test(word) && index + 1 < words.length) found = index + 1;
+    isInShell = isShell(word) || (isInShell && /^-|^(?:pipefail|errexit)$/.test(word));
+  }
+  return found;
+}
+
+/** What a list of words runs, as one shell command. */
+export function commandText(words: readonly string[]): string {
+  return words[scriptIndex(words)] ?? words.map(quoteWord).join(" ");
+}
+
+/** The quotes that are open at a position: `'`, `"`, or nothing. */
+export type Quote = "'" | '"' | "";
+
+/** One character of a script, or an escape sequence, as the shell reads it. */
+export interface Character {
+  readonly at: number;
+  /** The quote that is open before it. */
+  readonly quote: Quote;
+  /** How many quotes and substitutions are open before it. */
+  readonly depth: number;
+  /** What it adds to its word: nothing for a quote, and `undefined` for an expansion. */
+  readonly text: string | undefined;
+}
+
+/** The characters of a script, and a last one for its end. */
+export function readCharacters(script: string): readonly Character[] {
+  const characters: Character[] = [];
+  const open: string[] = [];
+  const add = (at: number, text: string | undefined): void => {
+    const top = open.at(-1);
+    characters.push({ at, text, depth: open.length, quote: top === "'" || top === '"' ? top : "" });
+  };
+  for (let at = 0; at < script.length; at++) {
+    const [sign, next = ""] = [script[at] as string, script[at + 1]];
+    const top = open.at(-1);
+    if (sign === top) {
+      add(at, /["']/.test(sign) ? "" : undefined);
+      open.pop();
+    } else if (top === "'") {
+      add(at, sign);
+    } else if (sign === "\\" && (top !== '"' || /["\\$`]/.test(next))) {
+      add(at++, next);
+    } else if (sign === '"' || (sign === "'" && top !== '"')) {
+      add(at, "");
+      open.push(sign);
+    } else if (sign === "`" || (sign === "(" && (top !== '"' || script[at - 1] === "$"))) {
+      add(at, undefined);
+      open.push(sign === "(" ? ")" : sign);
+    } else if (sign === "#" && top === undefined && /^\s?$/.test(script[at - 1] ?? "")) {
+      // An apostrophe in a comment opens nothing.
+      for (; at < script.length && script[at + 1] !== "\n"; at++) add(at, script[at]);
+    } else {
+      add(at, sign === "$" && /[\w{(@*#?$!-]/.test(next) ? undefined : sign);
+    }
+  }
+  add(script.length, "");
+  return characters;
+}

@@ -1,0 +1,157 @@
+// An import needs no server, so its names cannot know the CronJobs that exist. When its manifests
+// are applied, each takes the name of the stored CronJob that is the same line or job.
+import type { CronJobManifest, JobTemplate } from "@mesh/declaration";
+import { IMPORTED_AS, identityOf } from "./crontab/identity.ts";
+import { isCronProcess } from "./crontab/process.ts";
+import { machineOf, numbered, readableName, selectedNodes, unnumbered } from "./model/names.ts";
+import { nameOfCommand } from "./shell/programs.ts";
+
+/** What is compared of a CronJob, in a file or on a server. */
+export type Scheduled = Pick<
+  CronJobManifest,
+  "name" | "schedule" | "everySeconds" | "monthlyPosition" | "missed" | "jobTemplate"
+>;
+
+/** The secrets that a server has. */
+type IsSet = (secret: { readonly name: string; readonly key?: string | undefined }) => boolean;
+
+/** The manifests under the names to store them by, and what the user should know about that. */
+export function withStoredNames(
+  given: readonly CronJobManifest[],
+  stored: readonly Scheduled[],
+  isSet: IsSet,
+): { readonly manifests: readonly CronJobManifest[]; readonly notes: readonly string[] } {
+  const imported = given.filter(({ name }) => unnumbered(name) !== undefined);
+  const free = new Set(stored.map(describe));
+  const pairs = new Map<CronJobManifest, Described>();
+  const wanted = new Map(imported.map((one) => [one, describe(one)]));
+  const pair = (isMatch: (own: Described, other: Described) => boolean): void => {
+    for (const [manifest, own] of wanted) {
+      const other = pairs.has(manifest) ? undefined : [...free].find((one) => isMatch(own, one));
+      if (other === undefined) continue;
+      pairs.set(manifest, other);
+      free.delete(other);
+    }
+  };
+  // A CronJob that the user has written, or is not known to be imported, keeps its name.
+  pair((own, other) => own.name === other.name && (!own.line || own.time === other.time));
+  pair((own, other) => own.time === other.time && other.family !== "" && isSameWork(own, other));
+  pair((own, other) => own.time === other.time && isEarlierImport(own, other));
+  // With new lines and no known one, this is another crontab, and not an edit of a stored one.
+  const isNew = (own: Described) => ![...free].some((other) => isSameWork(own, other));
+  const isAnother = pairs.size === 0 && [...wanted.values()].some((own) => own.line && isNew(own));
+  pair((own, other) => !isAnother && own.name === other.name);
+  pair((own, other) => !(isAnother && own.line) && isSameWork(own, other));
+
+  const taken = new Set([...stored, ...given].map(({ name }) => name));
+  const storedNames = new Set(stored.map(({ name }) => name));
+  const notes: string[] = [];
+  const manifests = given.map((manifest) => {
+    const [own, other] = [wanted.get(manifest), pairs.get(manifest)];
+    if (own === undefined) return manifest;
+    if (other !== undefined) {
+      notes.push(...notesOfPair(own, other));
+      return asStored(manifest, other, isSet);
+    }
+    let { name } = manifest;
+    if (storedNames.has(name)) for (let n = 1; taken.has(name); n++) name = numbered(own.family, n);
+    taken.add(name);
+    const similar = [...free].find((one) => mayReplace(own, one));
+    if (similar !== undefined) {
+      notes.push(
+        `cronjob/${similar.name} stays beside the similar cronjob/${name}; ` +
+          `if that replaces it: mesh delete cronjob ${similar.name}`,
+      );
+    }
+    return { ...manifest, name };
+  });
+  return { manifests, notes };
+}
+
+interface Described extends Scheduled {
+  /** The name that an import gave it, without its number. Empty if no current import did. */
+  readonly family: string;
+  readonly time: string;
+  readonly nodes: string;
+  /** Set for a line of a crontab. */
+  readonly line: ReturnType<typeof identityOf> | undefined;
+}
+
+function describe(cronJob: Scheduled): Described {
+  const { name, schedule, everySeconds, monthlyPosition, jobTemplate } = cronJob;
+  return {
+    ...cronJob,
+    family: unnumbered(jobTemplate.environment?.[IMPORTED_AS] ?? name) ?? "",
+    time: [schedule, everySeconds, monthlyPosition].filter(Boolean).join(" "),
+    nodes: selectedNodes(jobTemplate.placement).join(),
+    line: isCronProcess(jobTemplate) ? identityOf(jobTemplate) : undefined,
+  };
+}
+
+function isSameWork(own: Described, other: Described): boolean {
+  if (other.family === "") return isEarlierImport(own, other);
+  const isImported = own.line !== undefined || unnumbered(other.name) !== other.family;
+  return own.family === other.family && isImported;
+}
+
+/** Whether `other` is the same work, from an import that knew less, such as its user or machine. */
+function isEarlierImport(own: Described, other: Described): boolean {
+  if (other.nodes !== own.nodes && other.nodes !== "") return false;
+  const { line } = own;
+  if (line === undefined) return other.family === "" && isSameOfeliaJob(own, other);
+  if (other.line?.command !== line.command) return false;
+  return other.line.facts.every((fact) => line.facts.includes(fact));
+}
+
+/** Release 0.5.0 named an Ofelia job without its project, which only its networks show. */
+function isSameOfeliaJob(own: Described, other: Described): boolean {
+  const { name, jobTemplate: earlier } = other;
+  const { placement, networks, command = [], entrypoint = [], image } = own.jobTemplate;
+  const isOfeliaJob = ({ line, missed, jobTemplate }: Described): boolean =>
+    !line && missed === "None" && !!jobTemplate.resources?.limits && !!jobTemplate.placement;
+  if (!isOfeliaJob(own) || !isOfeliaJob(other)) return false;
+  const machine = machineOf(earlier.placement).slice(0, 16).replace(/-$/, "");
+  const stem = machine ? name.replace(new RegExp(`-${machine}-[0-9a-z]{5}$`), "") : name;
+  const readable = readableName(stem.replace(/-weekdays$/, ""), placement);
+  if (own.family.replace(/-\w+$/, "") !== readable) return false;
+  if (networks && earlier.networks) return networks.join() === earlier.networks.join();
+  const program = earlier.command?.[0];
+  return program
+    ? [...entrypoint, ...command].join(" ").includes(program)
+    : image === earlier.image;
+}
+
+/** Whether a new line looks like an edit of a stored one: the same command, or program and time. */
+function mayReplace(own: Described, other: Described): boolean {
+  if (own.line === undefined || other.line === undefined || own.nodes !== other.nodes) return false;
+  if (own.time !== other.time) return own.family === other.family;
+  return nameOfCommand(own.line.command) === nameOfCommand(other.line.command);
+}
+
+function notesOfPair(own: Described, other: Described): readonly string[] {
+  const name = `cronjob/${other.name}`;
+  const isMoved = own.line !== undefined && own.time !== other.time;
+  const moved = `${name} moves from ${other.time} to ${own.time}; to keep both, import them together`;
+  return [
+    ...(own.name === other.name ? [] : [`cronjob/${own.name} keeps its earlier name, ${name}`]),
+    ...(isMoved ? [moved] : []),
+  ];
+}
+
+/** The manifest under the stored name. It keeps a stored secret until the new one is set. */
+function asStored(manifest: CronJobManifest, stored: Described, isSet: IsSet): CronJobManifest {
+  const { secrets: known = [] } = stored.jobTemplate;
+  const secrets = manifest.jobTemplate.secrets?.map((secret) => {
+    const earlier = known.find(({ env, key }) => env && env === secret.env && key === env);
+    const isImported = unnumbered(secret.name) !== undefined;
+    return earlier && isImported && !isSet(secret) ? earlier : secret;
+  });
+  const isRenamed = unnumbered(stored.name) !== unnumbered(manifest.name);
+  const environment = { ...manifest.jobTemplate.environment, [IMPORTED_AS]: manifest.name };
+  const jobTemplate: JobTemplate = {
+    ...manifest.jobTemplate,
+    ...(secrets && { secrets }),
+    ...(isRenamed && { environment }),
+  };
+  return { ...manifest, name: stored.name, jobTemplate };
+}
