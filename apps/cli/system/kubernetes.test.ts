@@ -79,7 +79,11 @@ describe.skipIf(etcd === "" || serverBin === "")("a Kubernetes control plane", (
     for (const [index, manifest] of manifests.entries()) {
       if (manifest.kind === "Module") continue;
       const object = stored.find(({ metadata }) => metadata.namespace === `manual-${index}`);
-      const imported = await mesh(["import", "kubernetes", "-"], { stdin: JSON.stringify(object) });
+      const { volumeClaims = [] } = manifest.kind === "Job" ? manifest : manifest.jobTemplate;
+      const volumes = volumeClaims.flatMap(({ claim }) => ["--volume", `${claim}=empty`]);
+      // A Job that has started is left out.
+      const stdin = JSON.stringify({ ...object, status: {} });
+      const imported = await mesh(["import", "kubernetes", "-", ...volumes], { stdin });
       expect(imported.exitCode, imported.err).toBe(0);
       const [back] = parseAllDocuments(imported.out).map((one) => parseManifest(one.toJS()));
       const options = { accept: ACCEPTED, user: { uid: 1000, gid: 1000 } };
@@ -104,9 +108,10 @@ describe.skipIf(etcd === "" || serverBin === "")("a Kubernetes control plane", (
     apply(listOf([{ apiVersion: "batch/v1", kind: "Job", metadata: { name: "fails" }, spec }]));
     const stored = () => cluster.kubectl(["get", "job/fails", "-o", "yaml"]);
     await vi.waitFor(() => expect(stored()).toContain("type: Failed"), WAIT);
-    const { out, err } = await mesh(["import", "kubernetes", "-"], { stdin: stored() });
+    const imported = (stdin: string) => mesh(["import", "kubernetes", "-"], { stdin });
+    expect(await imported(stored())).toMatchObject({ exitCode: 2, out: "" });
+    const { out } = await imported(JSON.stringify({ ...parse(stored()), status: {} }));
     expect(parse(out)).toMatchObject({ resources: { memory: "1288490189" } });
-    expect(err).toContain("has ended");
   });
 });
 

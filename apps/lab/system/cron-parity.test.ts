@@ -7,11 +7,14 @@ import { removeFolder, temporaryFolder } from "../src/temporary-folder.ts";
 import { onEngine, services } from "./scenario.ts";
 
 const ID = 61_500;
+const ON_HOST = "--on mesh/engine=raw-exec";
 
 /** Each line leaves one file of this name in its user's home. */
 const LINES = {
   archive: "tar cf all.tar -C / etc/passwd && tar tf all.tar >archive",
   identity: 'echo "$LOGNAME $HOME $SHELL $(pwd) $(id -un) $(umask) $(command -v ls)" >~/identity',
+  environment: "env | grep -Ev '^(MESH_[A-Z_]*|PATH|USER|OLDPWD)=' | sort >environment",
+  mask: "umask >mask",
   input: "cat >input%first%50\\% off",
   nohup: "nohup sh -c 'sleep 2; echo done >nohup' >/dev/null 2>&1 &",
   failed: "sh -c \"sh -c 'sleep 2; echo done >failed' &\" >/dev/null 2>&1 & false",
@@ -20,6 +23,28 @@ const LINES = {
 };
 const LAST_SETTINGS = 'SHELL=/bin/bash\nPATH=/bin\nLOGNAME=other\nGREETING = " hello"';
 const LAST_LINE = 'echo "$0 $SHELL $PATH $LOGNAME [$GREETING]" >settings';
+/** What the machine gives to cron's session, in the forms that people write. */
+const MACHINE = {
+  "/etc/environment": [
+    "# The proxy",
+    'PATH="/opt/bin:/usr/bin:/bin"',
+    'TZ="Asia/Tokyo"',
+    "export PROXY=http://proxy.example:3128/",
+    "QUOTED='two words'",
+    'OPTIONS="-Dname=it\'s $HOME `id`"',
+    "LANG=POSIX",
+    "GREETING=overridden",
+  ],
+  "/etc/default/locale": ["LANG=C.UTF-8"],
+  "/etc/login.defs": ["UMASK\t\t027", "USERGROUPS_ENAB yes"],
+  // Auditing is no part of the comparison, and fails in some containers.
+  "/etc/pam.d/cron": [
+    ...["auth", "account", "session"].map((type) => `${type} required pam_permit.so`),
+    "session required pam_env.so",
+    "session required pam_env.so envfile=/etc/default/locale",
+    "session optional pam_umask.so",
+  ],
+};
 const FILES = [...Object.keys(LINES), "settings"];
 
 type Side = "cron" | "mesh";
@@ -90,7 +115,13 @@ onEngine("imported crontab lines", () => {
     fs.chmodSync(root, 0o755);
     fs.mkdirSync(join(root, "home"));
     const account = `alice:*:${ID}:${ID}::${root}/home:/bin/sh\n`;
-    fs.writeFileSync(join(root, "passwd"), fs.readFileSync("/etc/passwd", "utf8") + account);
+    fs.cpSync("/etc", join(root, "etc"), { recursive: true, verbatimSymlinks: true });
+    fs.appendFileSync(join(root, "etc/passwd"), account);
+    fs.appendFileSync(join(root, "etc/group"), `alice:x:${ID}:\n`);
+    for (const [path, lines] of Object.entries(MACHINE)) {
+      fs.rmSync(join(root, path), { force: true });
+      fs.writeFileSync(join(root, path), `${lines.join("\n")}\n`, { mode: 0o644 });
+    }
     [cronHome, meshHome] = [createHome("cron-home"), createHome("mesh-home")];
     cron = await startCron();
     const { offers } = await importLines("0 0 29 2 * alice true\n", asAlice());
@@ -116,9 +147,9 @@ onEngine("imported crontab lines", () => {
     return home;
   }
 
-  /** Starts a command in a mount namespace in which alice exists, and `home` is her home. */
+  /** Starts a command in a mount namespace with the settings of the machine, in which `home` is her home. */
   function asMachine(home: string, ...mounts: readonly string[]): readonly string[] {
-    const all = [`--bind ${root}/passwd /etc/passwd`, `--bind ${home} ${root}/home`, ...mounts];
+    const all = [`--bind ${root}/etc /etc`, `--bind ${home} ${root}/home`, ...mounts];
     const script = [...all.map((mount) => `mount ${mount}`), 'exec "$@"'].join(" && ");
     return ["unshare", "--mount", "--propagation", "private", "sh", "-c", script, "sh"];
   }
@@ -146,14 +177,10 @@ onEngine("imported crontab lines", () => {
     fs.writeFileSync(shell, RECORDING_SHELL, { mode: 0o755 });
     const text = crontab("* * * * *") + idioms("* * * * *", "cron", shell);
     fs.writeFileSync(join(root, "crontab"), text, { mode: 0o644 });
-    // Auditing is no part of the comparison, and fails in some containers.
-    const pam = ["auth", "account", "session"].map((type) => `${type} required pam_permit.so\n`);
-    fs.writeFileSync(join(root, "pam"), pam.join(""));
     // This cron sees none of the machine's own crontabs.
     const [command = "", ...wrapper] = asMachine(
       cronHome,
       `--bind ${root}/crontab /etc/crontab`,
-      `--bind ${root}/pam /etc/pam.d/cron`,
       ...["/etc/cron.d", "/var/spool/cron", "/run"].map((path) => `-t tmpfs none ${path}`),
     );
     const logFile = join(root, "cron.log");
@@ -193,7 +220,7 @@ onEngine("imported crontab lines", () => {
     return { output, code: Number(code), survivors: left("cron", name) };
   }
 
-  const asAlice = () => `--system --folder ${root}/home --run-as ${ID}:${ID}`;
+  const asAlice = () => `--system ${ON_HOST} --run-as ${ID}:${ID}`;
 
   it("have the effects that they have under Debian's cron, by the end of their runs", async () => {
     const { names } = await importLines(crontab("0 0 29 2 *"), asAlice());
@@ -205,12 +232,14 @@ onEngine("imported crontab lines", () => {
     await Promise.all(runs);
     expect(Object.keys(underMesh).sort()).toEqual(FILES.toSorted());
     await expect.poll(() => effects(cronHome), { timeout: 180_000 }).toEqual(underMesh);
+    expect(underMesh.environment).toMatch(/^LANG=C.UTF-8$.*^TZ=Asia\/Tokyo$/ms);
+    expect(underMesh.mask).toMatch(/^00[02]7$/m);
 
-    // The namespace's account has no home, and the run's own folder would be deleted.
-    const homeless = await importLines("0 0 29 2 * date >kept\n", "--no-system");
+    // The namespace's account has no home, so a line that needs one fails before its work.
+    const homeless = await importLines("0 0 29 2 * date >kept\n", `--no-system ${ON_HOST}`);
     const { code, stdout } = await trigger(homeless.names[0]);
     expect(code).not.toBe(0);
-    expect(stdout).toMatch(/cannot enter the home.*kept: Permission denied/s);
+    expect(stdout).toMatch(/depends on its user: import it with --user/);
   });
 
   it("have the output, exit code and surviving processes that they have under cron", async () => {

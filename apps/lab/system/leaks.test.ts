@@ -165,7 +165,7 @@ async function responsesToReader(
       for (const path of expand(template)) {
         const [kind = "", name] = path.split("/").slice(-2);
         const body = isPreview
-          ? { ...manifests[kind], ...(kind === "jobs" && { name }) }
+          ? { ...(manifests[kind] ?? { owner: "a", keep: [] }), ...(kind === "jobs" && { name }) }
           : undefined;
         const url = `${operator.MESH_SERVER}${path}?${query.join("&")}`;
         const { status, text } = await sendAsReader(method, url, body);

@@ -72,8 +72,11 @@ export async function reportImport(
     ...stepLines(entries),
     ...offerLines(entries).map(printable),
   ];
-  for (const line of json ? [] : summary()) surroundings.terminal.err(line);
-  if (entries.some(({ faults }) => faults.length > 0)) throw leftOut(entries, source);
+  const lines = json ? [] : summary();
+  const isIncomplete = entries.some(({ faults }) => faults.length > 0);
+  for (const line of lines) surroundings.terminal.err(line);
+  if (isIncomplete && lines.at(-1)) surroundings.terminal.err("");
+  if (isIncomplete) throw leftOut(entries, source);
   if (manifests.length === 0) {
     throw badInput("import.empty", `${nameOfGiven(source.file)} contains nothing to import`);
   }

@@ -10,16 +10,34 @@ function codeBlocks(page: string, language: string): readonly string[] {
   return [...blocks].map(([, code = ""]) => code);
 }
 
-it("the import guide shows the whole manifest that its first command prints", async () => {
-  const [crontab = ""] = codeBlocks("import.md", "text");
-  const [command = ""] = codeBlocks("import.md", "sh");
-  const [manifest = ""] = codeBlocks("import.md", "yaml");
+it("the import guide shows what its command prints, and the second run that succeeds", async () => {
+  const [stdin = "", printed = ""] = codeBlocks("import.md", "text");
+  const [command = "", trial = ""] = codeBlocks("import.md", "sh");
   const argv = /\| mesh (.+) > /.exec(command)?.[1]?.split(" ") ?? [];
-  const { out, exitCode } = await mesh(argv, { stdin: crontab });
-  expect({ out, exitCode }).toEqual({ out: manifest.trimEnd(), exitCode: 0 });
+  const { err, exitCode } = await mesh(argv, { stdin });
+  expect({ err, exitCode }).toEqual({ err: printed.trimEnd(), exitCode: 3 });
+  const second = await mesh([...argv, "--cron", "supercronic"], { stdin });
+  const { manifests } = parseManifestsYaml(second.out);
+  expect([second.exitCode, manifests]).toMatchObject([
+    0,
+    [{ name: /trigger (\S+)/.exec(trial)?.[1] }, {}],
+  ]);
 });
 
-const PAGES = ["containers.md", "storage.md", "restic.md", "import.md"];
+it("the guide to Kubernetes shows the options that a claim needs", async () => {
+  const [printed = ""] = codeBlocks("import-containers.md", "text");
+  const volumes = [{ name: "v", persistentVolumeClaim: { claimName: "uploads" } }];
+  const containers = [{ image: "a:1", volumeMounts: [{ name: "v", mountPath: "/uploads" }] }];
+  const job = {
+    kind: "Job",
+    metadata: { name: "a" },
+    spec: { template: { spec: { volumes, containers } } },
+  };
+  const { err } = await mesh(["import", "kubernetes", "-"], { stdin: JSON.stringify(job) });
+  for (const part of printed.split("…")) expect(err).toContain(part.trim());
+});
+
+const PAGES = ["containers.md", "storage.md", "restic.md"];
 
 it.each(PAGES)("each manifest in %s is valid and has requests", (page) => {
   const examples = codeBlocks(page, "yaml").filter((code) => /^name: /m.test(code));

@@ -1,3 +1,5 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, it } from "vitest";
 import { mesh } from "../support/mesh.ts";
 import { startTestServer, type TestServer } from "../support/server.ts";
@@ -13,90 +15,132 @@ beforeEach(async () => {
   await server.client.createNamespace(namespace);
 });
 
-const crontab = "PGPASSWORD=hunter2hunter2\n30 2 1 1 * /opt/backup.sh\n";
-const ofelia =
-  '[job-run "backup"]\nschedule = @daily\nimage = a:1\nenvironment = TOKEN=hunter2hunter2\n';
-const imported = async (host: string, stdin = crontab, importer = "crontab") =>
-  (await mesh(["import", importer, "-", "--on", `host=${host}`], { stdin })).out;
-/** The output of release 531be66c, which differs only in its names. */
-const released = async (host: string) =>
-  (await imported(host)).replace(/name: backup-.*/g, "name: backup");
+const workingDirectory = join(import.meta.dirname, "../released-imports");
+/** What release 0.5.0 printed for the files in that folder. */
+const released: { args: string; manifests: object[] }[] = readFileSync(
+  join(workingDirectory, "0.5.0.jsonl"),
+  "utf8",
+)
+  .trim()
+  .split("\n")
+  .map((line) => JSON.parse(line));
+const documents = (manifests: object[]) =>
+  manifests.map((one) => JSON.stringify(one)).join("\n---\n");
+
+async function imported(args: string, stdin = "") {
+  const ran = await mesh(["import", ...args.split(" "), "--tz", "UTC"], {
+    stdin,
+    workingDirectory,
+  });
+  expect(ran.exitCode, ran.err).toBe(0);
+  return ran.out;
+}
+const onHost = (text: string, host = "web") => imported(`crontab - --on host=${host}`, text);
 const run = (line: string, text: string) =>
   server.mesh(["-n", namespace, ...line.split(" "), "-f", "-"], text);
 const stored = async () =>
-  (await server.client.cronJobs(namespace)).map(({ schedule, jobTemplate }) =>
-    [schedule.spec.name, jobTemplate.placement?.[0]?.value, jobTemplate.secrets?.[0]?.name].join(
-      " ",
-    ),
+  (await server.client.cronJobs(namespace)).map(({ schedule: { id, spec }, jobTemplate }) => ({
+    id,
+    name: spec.name,
+    schedule: spec.schedule,
+    command: jobTemplate.command?.at(-1),
+    secrets: jobTemplate.secrets?.map(({ name }) => name),
+  }));
+
+it("a second crontab of a machine, and another machine, replace nothing", async () => {
+  for (const [site, host] of [
+    ["shop", "web"],
+    ["wiki", "web"],
+    ["shop", "db"],
+    ["shop", "web"],
+  ]) {
+    const text = `TOKEN=hunter2hunter2\n0 4 * * * www-data php /var/www/${site}/cron.php\n`;
+    await run("apply", await onHost(text, host));
+  }
+  const all = await stored();
+  expect(all.map(({ command }) => command?.split("/")[3]).sort()).toEqual(["shop", "shop", "wiki"]);
+  expect(new Set(all.flatMap(({ secrets }) => secrets)).size).toBe(3);
+});
+
+it("two Compose projects keep their jobs of one name, also beside an earlier import", async () => {
+  const shop = readFileSync(join(workingDirectory, "compose.yaml"), "utf8");
+  await run(
+    "apply",
+    documents(released.find(({ args }) => args === "compose compose.yaml")?.manifests ?? []),
   );
-const WEB = "backup-web-zn7ii";
-const DB = "backup-db-fuytq";
-
-it.each([
-  ["crontab", crontab],
-  ["ofelia", ofelia],
-])("two machines keep their own schedules and secrets: %s", async (importer, text) => {
-  for (const host of ["web", "db", "web"]) await run("apply", await imported(host, text, importer));
-  expect(await stored()).toEqual([`${DB} db ${DB}`, `${WEB} web ${WEB}`]);
+  for (const text of [shop.replaceAll("shop", "wiki"), shop])
+    await run("apply", await imported("compose -", text));
+  const all = await server.client.cronJobs(namespace);
+  expect(all).toHaveLength(4);
+  expect(all.find(({ schedule }) => schedule.spec.name === "backup")?.jobTemplate.image).toContain(
+    "shop",
+  );
 });
 
-it("names differ although they are cut, or have the same words", async () => {
-  const long = "a".repeat(50);
-  const cases = [
-    ["b-c", "a"],
-    ["c", "a-b"],
-    ["B_c", "a"],
-    [`${long}1`, long],
-    [`${long}2`, long],
-    ["c", `${long}\n0 1 * * * /${long}`],
-  ] as const;
-  const names: string[] = [];
-  for (const [host, program] of cases) {
-    names.push(
-      ...((await imported(host, `0 0 * * * /${program}\n`)).match(/(?<=^name: ).*/gm) ?? []),
+it("an edit of a line's time moves its CronJob, and says so", async () => {
+  await run("apply", await onHost("0 4 * * * tidy"));
+  const [before] = await stored();
+  const { err } = await run("apply", await onHost("0 5 * * * tidy"));
+  expect(err).toContain("moves from 0 4 * * * to 0 5 * * *");
+  expect(await stored()).toEqual([{ ...before, schedule: "0 5 * * *" }]);
+});
+
+it("an edit of a line's command names the CronJob that it may replace", async () => {
+  await run("apply", await onHost("0 4 * * * tidy --all"));
+  const [before] = await stored();
+  const { err } = await run("apply", await onHost("0 4 * * * tidy --old"));
+  expect(err).toContain(`mesh delete cronjob ${before?.name}`);
+});
+
+it("a line that is imported again with its user stays one CronJob", async () => {
+  await run("apply", await onHost("0 4 * * * ./tidy"));
+  const before = await stored();
+  for (const minute of [0, 5])
+    await run(
+      "apply",
+      await imported("crontab - --on host=web --user joe", `${minute} 4 * * * ./tidy`),
     );
-  }
-  expect(new Set(names).size).toBe(7);
-  for (const name of names) expect(name).toMatch(/^[a-z][a-z0-9-]{0,39}$/);
+  expect(await stored()).toEqual([{ ...before[0], schedule: "5 4 * * *" }]);
 });
 
-it("the advice for a password in a command names a secret of that machine", async () => {
-  const stdin = "0 0 * * * sync --password=hunter2hunter2\n";
-  const { out, err } = await mesh(["import", "crontab", "-", "--on", "host=web"], { stdin });
-  for (const text of [out, err]) expect(text).toContain("mesh secret set password-web-");
+it.each(released)("the CronJobs of 0.5.0's $args keep their names", async ({ args, manifests }) => {
+  await run("apply", documents(manifests));
+  const identities = async () =>
+    (await stored()).map(({ id, name, schedule }) => [id, name, schedule]);
+  const before = await identities();
+  expect(before).toHaveLength(manifests.length);
+  const needs = args.includes("--image")
+    ? " --folder /var/www"
+    : args.includes("--on")
+      ? ""
+      : " --on host=web";
+  const again = await imported(args + needs);
+  expect((await run("apply", again)).exitCode).toBe(0);
+  expect(await identities()).toEqual(before);
+  expect((await run("diff", again)).exitCode).toBe(0);
+  await run("apply --prune --owner web", again);
+  expect(await identities()).toEqual(before);
+  await run("delete", again);
+  expect(await stored()).toEqual([]);
 });
 
-it("an earlier import keeps its name, and its secret until the new one is set", async () => {
-  await run("apply", await released("web"));
-  await server.client.setSecret(namespace, "backup", { PGPASSWORD: "old" });
-  const [web, db] = [await imported("web"), await imported("db")];
-  await run("apply", db);
-  expect((await run("diff", web)).exitCode).toBe(0);
-  expect((await run("create", web)).exitCode).toBe(1);
-  for (const note of ['\n  it now belongs to the owner "web", which can prune it', ""]) {
-    expect((await run("apply --prune --owner web", web)).out).toBe(
-      `cronjob/backup unchanged${note}`,
-    );
-  }
-  expect(await stored()).toEqual(["backup web backup", `${DB} db ${DB}`]);
-  await server.client.setSecret(namespace, WEB, { PGPASSWORD: "new" });
-  await run("apply", web);
-  expect(await stored()).toEqual([`backup web ${WEB}`, `${DB} db ${DB}`]);
-  await run("delete", web);
-  expect(await stored()).toEqual([`${DB} db ${DB}`]);
+it("an earlier import keeps its secret until the new one is set, and its name after an edit", async () => {
+  const [first] = released[0]?.manifests ?? [];
+  await run("apply", JSON.stringify(first));
+  const [before] = await stored();
+  const again = await onHost("PGPASSWORD=hunter2hunter2\n30 2 1 1 * /opt/backup.sh\n");
+  await run("apply", again);
+  expect(await stored()).toEqual([before]);
+  const [, name = ""] = /^name: (.*)/m.exec(again) ?? [];
+  await server.client.setSecret(namespace, name, { PGPASSWORD: "new" });
+  for (const script of ["a.sh", "b.sh"]) await run("apply", again.replaceAll("backup.sh", script));
+  expect(await stored()).toEqual([{ ...before, command: "/opt/b.sh", secrets: [name] }]);
 });
 
-it("what would double an earlier import is refused", async () => {
-  const [old, web] = [await released("web"), await imported("web")];
-  expect((await run("apply", `${old}\n---\n${web}`)).err).toContain("two imports of one job");
+it("an earlier import and its successor in one apply are refused", async () => {
+  const old = JSON.stringify(released[0]?.manifests[2]);
   await run("apply", old);
-  const moved = await run("apply", web.replace("value: web", "value: www"));
-  expect(moved.err).toContain("name it backup in the file");
-  expect(await stored()).toEqual(["backup web backup"]);
-});
-
-it("a namesake that selects no nodes stays, with a warning", async () => {
-  await run("apply", (await mesh(["import", "crontab", "-"], { stdin: crontab })).out);
-  expect((await run("apply", await imported("web"))).err).toContain("mesh delete cronjob backup");
-  expect(await stored()).toHaveLength(2);
+  const again = await onHost("0 4 1 1 * php /var/www/shop/cron.php");
+  expect((await run("apply", `${old}\n---\n${again}`)).err).toContain("two imports of one job");
+  expect(await stored()).toHaveLength(1);
 });

@@ -18,7 +18,9 @@ export interface LineIdentity {
 export const IMPORTED_AS = "IMPORTED_AS";
 
 /** Variables that do not say which work a command does. */
-const GENERAL = new RegExp(`^(?:PATH|USER|TZ|LANG|LANGUAGE|LC_\\w+|TERM|${IMPORTED_AS})$`);
+const GENERAL = new RegExp(
+  `^(?:PATH|USER|TZ|LANG|LANGUAGE|LC_\\w+|TERM|MAIL\\w+|CONTENT_\\w+|${IMPORTED_AS})$`,
+);
 
 export function identityOf({ command = [], environment = {}, image }: JobTemplate): LineIdentity {
   const settings = Object.entries(environment)

@@ -45,21 +45,24 @@ export interface ImageContext {
   readonly locks: readonly string[];
   /** Whether its cron started it in the user's home, and not in the image's working directory. */
   readonly startsAtHome: boolean;
+  readonly hasSeveralUsers: boolean;
 }
 
 /** Leaves a line out for all that it needs of its machine and does not get. */
 export function checkInImage(line: CronCommand, context: ImageContext, draft: Draft): void {
-  const command = hideSecrets(withSettings(line)).text;
+  const command = hideSecrets(withSettings(line), () => "$SECRET").text;
   for (const { test, ...obstacle } of RULES)
     if (test(command)) draft.leaveOut({ ...obstacle, help: ON_HOST });
   const { HOME } = line.settings;
   const usesHome = needsHome(command);
   if (usesHome && HOME === undefined && context.startsAtHome) {
+    // The variable applies to every line that is imported.
+    const selection = context.hasSeveralUsers ? [`--user ${line.user}`] : [];
     const home = line.user === "root" ? "/root" : `/home/${line.user ?? "<user>"}`;
     draft.leaveOut({
       message: "it uses relative paths or ~, which lead to its user's home, and not into the image",
       help: "name and mount that home",
-      options: [`--env HOME=${home}`, `--folder ${home}`],
+      options: [...selection, `--env HOME=${home}`, `--folder ${home}`],
       accept: "home",
     });
   }

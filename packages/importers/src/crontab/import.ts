@@ -86,7 +86,8 @@ function convert(line: TimingLine, context: Context, draft: Draft): void {
     ? context.exclusionOf(line, draft)
     : { policy: NEVER_LATE, locks: [] };
   if (hasImage) {
-    checkInImage(cronCommand, { folders, locks, startsAtHome: cron !== "supercronic" }, draft);
+    const [startsAtHome, hasSeveralUsers] = [cron !== "supercronic", context.users.length > 1];
+    checkInImage(cronCommand, { folders, locks, startsAtHome, hasSeveralUsers }, draft);
   }
   const template: JobTemplate = {
     image: image ?? UNUSED_IMAGE,

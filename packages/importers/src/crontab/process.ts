@@ -19,8 +19,8 @@ export interface CronCommand {
   readonly hasImage: boolean;
 }
 
-/** Settings with which cron sends mail, and those that it sets itself. */
-const NOT_PASSED = /^(?:SHELL|LOGNAME|MAILTO|MAILFROM|CONTENT_TYPE|CONTENT_TRANSFER_ENCODING)$/;
+/** Settings that the entrypoint replaces. */
+const NOT_PASSED = /^(?:SHELL|LOGNAME)$/;
 
 /** The fields that run a line as cron did. */
 export function processOf(line: CronCommand): Partial<JobTemplate> {
@@ -79,15 +79,18 @@ const MACHINE_VARIABLES = [
   '  /etc/environment /etc/locale.conf /etc/default/locale 2>/dev/null; export -p)"',
 ];
 
-/** The mask of `pam_umask`, if cron's session has that module. */
+/**
+ * The mask of `pam_umask`, if cron's session has that module. It gives a user's own group the
+ * owner's rights with `usergroups`, which is the default on Ubuntu and from Debian 13 on.
+ */
 const MACHINE_UMASK = [
   "umask 022; mesh_pam=$(grep -hs '^[^#]*pam_umask' /etc/pam.d/cron \\",
-  "  /etc/pam.d/common-session-noninteractive)",
-  'if [ "$mesh_pam" ]; then',
-  '  eval "$(sed -n "s/^UMASK/umask/p" /etc/login.defs)"',
-  '  [ "$LOGNAME" = root ] || [ "$LOGNAME" != "$(id -gn 2>&1)" ] ||',
-  "    ! grep -q '^USERGROUPS_ENAB.*yes' /etc/login.defs || umask g=u",
-  '  eval "$(echo "$mesh_pam" | sed -n "s/.*umask=\\([0-7]*\\).*/umask \\1/p")"; fi',
+  "  /etc/pam.d/common-session-noninteractive) && {",
+  '  eval "$(sed -n "s/^UMASK/umask/p" /etc/login.defs',
+  '    echo "$mesh_pam" | sed -n "s/.*umask=\\([0-7]*\\).*/umask \\1/p")"',
+  '  case "$mesh_pam $(grep -s . /etc/debian_version)" in *nousergroups*) ;;',
+  "    *usergroups* | */sid | *\\ 1[3-9].*)",
+  '      [ "$LOGNAME" = root ] || [ "$LOGNAME" != "$(id -gn 2>&1)" ] || umask g=u; esac; }',
 ];
 
 /** A namespace's account has no name, and an empty one would turn `/srv/$LOGNAME` into `/srv`. */
