@@ -1,13 +1,14 @@
 import { describe, expect, it } from "vitest";
-import { importCrontab } from "../src/index.ts";
-import { importOptions } from "./sources.ts";
+import { fromCrontab, IN_IMAGE, manifestsOf, ON_HOST, outcomesOf, withFolders } from "./sources.ts";
 
-function imported(text: string, options: object = {}) {
-  const all = { ...importOptions, timeZone: "UTC", userColumn: false, imageGiven: true };
-  return importCrontab(text, { ...all, ...options }).map(({ manifests, warnings = [] }) => ({
-    policy: manifests[0]?.kind === "CronJob" ? manifests[0].concurrencyPolicy : "no CronJob",
-    canOverlap: warnings.some((warning) => warning.includes("can overlap")),
-  }));
+const inImage = { ...IN_IMAGE, ...withFolders("/srv"), userColumn: false, accept: ["guard"] };
+
+/** The concurrency policy of each line, or what it is left out for. */
+function policiesOf(text: string, options: object = inImage): readonly (string | undefined)[] {
+  return fromCrontab(text, options).map((entry) => {
+    const [manifest] = entry.manifests;
+    return manifest?.kind === "CronJob" ? manifest.concurrencyPolicy : outcomesOf([entry])[0];
+  });
 }
 
 it.each([
@@ -17,8 +18,8 @@ it.each([
   ["pgrep httpd && exit; httpd", "Skip"],
   ["docker ps || alert", undefined],
 ])("the watchdog %s has the policy %s in an image, and none on a host", (command, policy) => {
-  expect(imported(`@daily ${command}`)).toMatchObject([{ policy }]);
-  expect(imported(`@daily ${command}`, { imageGiven: false })[0]?.policy).toBeUndefined();
+  expect(policiesOf(`@daily ${command}`)).toEqual([policy]);
+  expect(policiesOf(`@daily ${command}`, ON_HOST)).toEqual([undefined]);
 });
 
 describe("flock in an image", () => {
@@ -35,10 +36,25 @@ describe("flock in an image", () => {
     ["/srv/bin/count-flock --all", undefined],
     ["flock /tmp/a sync -n", "Queue"],
     ["nice -n 19 flock -w 30 /tmp/a sync", "Queue"],
-    ["echo flock -n /tmp/a", undefined],
+    ["echo flock -n a", undefined],
   ])("%s has the policy %s", (command, policy) => {
-    expect(imported(`LOCK=/tmp/a\n@daily ${command}`)).toEqual([{ policy, canOverlap: false }]);
+    expect(policiesOf(`LOCK=/tmp/a\n@daily ${command}`)).toEqual([policy]);
   });
+
+  it.each([
+    ["flock /tmp/mail.lock send-mail", "Queue", undefined, undefined],
+    ["flock -w 600 /tmp/a sync", "Queue", undefined, 600],
+    ["flock --wait=90.5 /tmp/a sync", "Queue", undefined, 91],
+    ["flock -n /tmp/a sync", "Skip", "None", 60],
+  ])("%s waits as long as it did: %s, missed %s, deadline %s", (command, ...expected) => {
+    const found = manifestsOf(fromCrontab(`0 1,2 * * * ${command}`, inImage)).map(
+      (one) =>
+        one.kind === "CronJob" && [one.concurrencyPolicy, one.missed, one.startingDeadlineSeconds],
+    );
+    expect(found).toEqual([expected]);
+  });
+
+  const SHARE = "--folder /tmp --on host=<name>";
 
   it.each([
     "(flock -n 9 || exit 1; sync) 9>/tmp/a",
@@ -47,23 +63,30 @@ describe("flock in an image", () => {
     "prepare && flock -n /tmp/a sync",
     "flock -n /tmp/a sync || alert",
     "flock -n /tmp/a flock -n /tmp/b sync",
-    "flock -n /tmp/$(hostname) sync",
     "sh -c 'prepare; flock -n /tmp/a sync'",
-  ])("%s has a warning instead of a policy", (command) => {
-    expect(imported(`@daily ${command}`)).toEqual([{ policy: undefined, canOverlap: true }]);
+  ])("%s is left out until its lock is the host's, since no policy replaces it", (command) => {
+    expect(policiesOf(`@daily ${command}`)).toEqual([SHARE]);
+    const shared = { ...inImage, ...ON_HOST, ...withFolders("/tmp") };
+    expect(policiesOf(`@daily ${command}`, shared)).toEqual([undefined]);
   });
 
-  it("has a warning where several CronJobs share the lock", () => {
-    const lines = ["@daily flock -n /a x", "@hourly flock '//a' y", "@daily flock -n /b z"];
-    const found = imported([...lines, "0 0 1 * 1 flock -n /c split"].join("\n"));
-    expect(found.map(({ canOverlap }) => canOverlap)).toEqual([true, true, false, true]);
+  it("is left out if only the shell knows its file", () => {
+    const options = { ...inImage, ...ON_HOST, ...withFolders("/tmp") };
+    const found = policiesOf("@daily flock -n /tmp/$(hostname) sync", options);
+    expect(found).toEqual(["--accept overlap"]);
   });
 
-  it.each([
-    { imageGiven: false },
-    { folders: [{ path: "/srv", target: "/srv", readOnly: false }] },
-  ])("needs no policy if the file is the host's: %j", (options) => {
-    const found = imported("@daily flock -n /srv/a sync", options);
-    expect(found).toEqual([{ policy: undefined, canOverlap: false }]);
+  it("is left out where several CronJobs share the lock", () => {
+    const lines = [
+      "@daily flock -n /tmp/a x",
+      "@hourly flock '/tmp//a' y",
+      "@daily flock -n /tmp/b z",
+      "0 0 1 * 1 flock -n /tmp/c split",
+    ];
+    expect(policiesOf(lines.join("\n"))).toEqual([SHARE, SHARE, "Skip", SHARE]);
+  });
+
+  it.each([ON_HOST, inImage])("needs no policy if the file is the host's: %j", (options) => {
+    expect(policiesOf("@daily flock -n /srv/a sync", options)).toEqual([undefined]);
   });
 });

@@ -1,196 +1,212 @@
 import { describe, expect, it } from "vitest";
-import { fromKubernetes } from "../src/index.ts";
+import { type Entry, importKubernetes } from "../src/index.ts";
+import { cronJob, fromCronJob, manifestsOf, outcomesOf, templatesOf } from "./sources.ts";
 
-const POD = { restartPolicy: "OnFailure", containers: [{ name: "a", image: "busybox:1.36" }] };
+const POD = "/spec/jobTemplate/spec/template/spec";
 
-/** A CronJob as people write it: with what is required, and these fields. */
-const cronJob = (spec: object = {}, pod: object = {}, job: object = {}): object => ({
-  apiVersion: "batch/v1",
-  kind: "CronJob",
-  metadata: { name: "report" },
-  spec: {
-    schedule: "0 9 * * *",
-    timeZone: "UTC",
-    jobTemplate: { spec: { ...job, template: { spec: { ...POD, ...pod } } } },
-    ...spec,
-  },
-});
-const container = (fields: object): object => ({
-  containers: [{ name: "a", image: "busybox:1.36", ...fields }],
-});
-const imported = (object: object) => fromKubernetes(object)[0];
-const template = (object: object) => {
-  const [manifest] = imported(object)?.manifests ?? [];
-  return manifest?.kind === "CronJob" ? manifest.jobTemplate : undefined;
-};
-/** Codes and pointers of all diagnostics. */
-const reported = (object: object): readonly string[] =>
-  (imported(object)?.diagnostics ?? []).map(
-    ({ code, pointer, severity }) => `${severity === "error" ? "error " : ""}${code} ${pointer}`,
+/** The code of each fault, and its pointer within its object. */
+const faultsOf = (entries: readonly Entry[]): readonly string[] =>
+  entries.flatMap(({ place, faults }) =>
+    faults.map(({ code, pointer = "" }) => `${code} ${pointer.replace(place, "")}`.trim()),
   );
 
-describe("fromKubernetes", () => {
+function job({ metadata = {}, container = {}, status = {} }) {
+  const spec = { template: { spec: { containers: [{ image: "app:1", ...container }] } } };
+  return { kind: "Job", metadata: { name: "migrate", ...metadata }, spec, status };
+}
+
+describe("a CronJob", () => {
   it("writes out what Kubernetes does by default, since Mesh does something else", () => {
-    expect(imported(cronJob())?.manifests).toEqual([
+    const entries = fromCronJob({ pod: { restartPolicy: "OnFailure" } });
+    expect(manifestsOf(entries)).toEqual([
       {
         kind: "CronJob",
-        name: "report",
-        schedule: "0 9 * * *",
+        name: "tidy",
+        schedule: "0 4 * * *",
         missed: "Latest",
         successfulJobsHistoryLimit: 3,
         failedJobsHistoryLimit: 1,
         jobTemplate: {
-          image: "busybox:1.36",
+          image: "app:1",
           backoffLimit: 6,
           backoff: { kind: "Exponential", delaySeconds: 10, factor: 2, maxSeconds: 360 },
         },
       },
     ]);
-    expect(reported(cronJob())).toEqual([]);
+    expect(entries).toMatchObject([{ steps: [], faults: [] }]);
   });
 
   it.each([
     [{ schedule: "@daily" }, [{ schedule: "0 0 * * *" }]],
-    [
-      { schedule: "CRON_TZ=Asia/Tokyo 5 9 * * MON", timeZone: undefined },
-      [{ timezone: "Asia/Tokyo" }],
-    ],
-    [{ schedule: "0 0 1 * 1" }, [{ name: "report" }, { name: "report-weekdays" }]],
+    [{ schedule: "CRON_TZ=Asia/Tokyo 5 9 * * MON" }, [{ timezone: "Asia/Tokyo" }]],
+    [{ schedule: "0 0 1 * 1" }, [{ name: "tidy" }, { name: "tidy-weekdays" }]],
     [{ timeZone: "Europe/Paris", suspend: true }, [{ timezone: "Europe/Paris", suspended: true }]],
     [{ concurrencyPolicy: "Forbid" }, [{ concurrencyPolicy: "Forbid" }]],
     [{ startingDeadlineSeconds: 200 }, [{ startingDeadlineSeconds: 200 }]],
-  ])("a CronJob with %j", (spec, manifests) => {
-    expect(imported(cronJob(spec))?.manifests).toMatchObject(manifests);
+  ])("with %j is converted", (spec, manifests) => {
+    expect(manifestsOf(fromCronJob({ spec }))).toMatchObject(manifests);
   });
 
-  it("keeps entrypoint and arguments apart, with the variables in them", () => {
-    const env = [
-      { name: "WHO", value: "joe" },
-      { name: "GREETING", value: "hi $(WHO)" },
-    ];
-    const object = cronJob(
-      {},
-      container({ command: ["echo"], args: ["$(GREETING)", "$$(x)"], env }),
-    );
-    expect(template(object)).toMatchObject({
-      entrypoint: ["echo"],
-      command: ["hi joe", "$(x)"],
-      environment: { WHO: "joe", GREETING: "hi joe" },
+  it("keeps secrets, claims, labels and limits, and says how to get them ready", () => {
+    const secret = (name: string, key: string) => ({
+      name,
+      valueFrom: { secretKeyRef: { name: "db", key } },
     });
-    expect(reported(object)).toEqual([]);
-  });
-
-  it("reports a secret that Kubernetes would put into an argument or another variable", () => {
-    const secret = { name: "PASS", valueFrom: { secretKeyRef: { name: "db", key: "pass" } } };
-    const countOf = (text: string) => {
-      const pod = container({ env: [secret, { name: "URL", value: text }], args: [text] });
-      return reported(cronJob({}, pod)).filter((one) => one.startsWith("kubernetes.secret")).length;
+    const container = {
+      env: [secret("DB_USER", "user"), secret("DB_PASS", "pass"), secret("PGPASSWORD", "pass")],
+      resources: { requests: { cpu: 1 }, limits: { memory: "1Gi" } },
+      volumeMounts: [
+        { name: "data", mountPath: "/data" },
+        { name: "keys", mountPath: "/run/secrets", readOnly: true },
+      ],
     };
-    expect(["a:$(PASS)", "a:$$(PASS)", "a:$PASS"].map(countOf)).toEqual([3, 1, 1]);
-  });
-
-  it("takes secrets, claims, labels and limits over, and says how to get them ready", () => {
     const pod = {
-      ...container({
-        env: [
-          { name: "DB_USER", valueFrom: { secretKeyRef: { name: "db", key: "user" } } },
-          { name: "DB_PASS", valueFrom: { secretKeyRef: { name: "db", key: "pass" } } },
-          { name: "PGPASSWORD", valueFrom: { secretKeyRef: { name: "db", key: "pass" } } },
-        ],
-        resources: { requests: { cpu: 1 }, limits: { memory: "1Gi" } },
-        volumeMounts: [
-          { name: "data", mountPath: "/data" },
-          { name: "keys", mountPath: "/etc/keys", readOnly: true },
-        ],
-      }),
       volumes: [
         { name: "data", persistentVolumeClaim: { claimName: "reports" } },
         { name: "keys", secret: { secretName: "keys", items: [{ key: "id", path: "id" }] } },
       ],
       nodeSelector: { disk: "fast" },
     };
-    expect(template(cronJob({}, pod))).toMatchObject({
-      secrets: [
-        { name: "keys", key: "id", file: "id" },
-        { name: "db", key: "user", env: "DB_USER" },
-        { name: "db", key: "pass", env: "DB_PASS" },
-        { name: "db", key: "pass", env: "PGPASSWORD" },
-      ],
-      volumeClaims: [{ claim: "reports", target: "/data" }],
-      placement: [{ key: "disk", operator: "equals", value: "fast" }],
-      resources: { cpu: "1", memory: "1Gi" },
-    });
-    expect(reported(cronJob({}, pod)).map((text) => text.split(" ")[0])).toEqual([
-      "kubernetes.secret",
-      "kubernetes.secret",
-      "kubernetes.secret",
-      "kubernetes.claim",
-      "kubernetes.secret",
-      "kubernetes.placement",
+    const entries = fromCronJob({ pod, container }, { volumes: { reports: "empty" } });
+    expect(templatesOf(entries)).toMatchObject([
+      {
+        secrets: [
+          { name: "keys", key: "id", file: "id" },
+          { name: "db", key: "user", env: "DB_USER" },
+          { name: "db", key: "pass", env: "DB_PASS" },
+          { name: "db", key: "pass", env: "PGPASSWORD" },
+        ],
+        volumeClaims: [{ claim: "reports", target: "/data" }],
+        placement: [{ key: "disk", operator: "equals", value: "fast" }],
+        resources: { cpu: "1", memory: "1Gi" },
+      },
+    ]);
+    expect([...new Set(entries[0]?.steps)]).toEqual([
+      "give its nodes the label disk: fast",
+      "set its secret: mesh secret set keys id",
+      "set its secret: mesh secret set db user",
+      "set its secret: mesh secret set db pass",
     ]);
   });
 
-  it("names every field that has no equal here", () => {
-    const pod = {
-      ...container({
-        envFrom: [{ configMapRef: { name: "settings" } }],
-        env: [{ name: "IP", valueFrom: { fieldRef: { fieldPath: "status.podIP" } } }],
-        securityContext: { runAsUser: 0, privileged: true, capabilities: { add: ["SYS_ADMIN"] } },
-        volumeMounts: [{ name: "host", mountPath: "/host" }],
-      }),
-      volumes: [{ name: "host", hostPath: { path: "/srv" } }],
-      serviceAccountName: "deployer",
+  it("is left out until each field without an equivalent is accepted or supplied", () => {
+    const container = {
+      envFrom: [{ configMapRef: { name: "settings" } }],
+      env: [{ name: "IP", valueFrom: { fieldRef: { fieldPath: "status.podIP" } } }],
+      securityContext: { runAsUser: 0, privileged: true, capabilities: { add: ["SYS_ADMIN"] } },
+      volumeMounts: [{ name: "host", mountPath: "/host" }],
     };
-    const where = "/spec/jobTemplate/spec/template/spec";
-    expect([...reported(cronJob({ futureField: 1 }, pod))].sort()).toEqual([
-      `kubernetes.environment ${where}/containers/0/env/0`,
-      `kubernetes.environment ${where}/containers/0/envFrom/0`,
+    const volumes = [{ name: "host", hostPath: { path: "/srv" } }];
+    const pod = { volumes, serviceAccountName: "deployer" };
+    const parts = { spec: { futureField: 1 }, pod, container };
+    expect([...faultsOf(fromCronJob(parts))].sort()).toEqual([
+      `kubernetes.environment ${POD}/containers/0/env/0/valueFrom`,
+      `kubernetes.environment ${POD}/containers/0/envFrom/0`,
       "kubernetes.no-equal /spec/futureField",
-      `kubernetes.no-equal ${where}/containers/0/securityContext/capabilities/add`,
-      `kubernetes.no-equal ${where}/containers/0/securityContext/privileged`,
-      `kubernetes.no-equal ${where}/containers/0/securityContext/runAsUser`,
-      `kubernetes.no-equal ${where}/serviceAccountName`,
-      `kubernetes.volume ${where}/containers/0/volumeMounts/0`,
+      `kubernetes.no-equal ${POD}`,
+      `kubernetes.no-equal ${POD}/containers/0/securityContext/capabilities/add`,
+      `kubernetes.no-equal ${POD}/containers/0/securityContext/privileged`,
+    ]);
+    const accept = ["configmap/settings", "futureField", "serviceAccountName", "add", "privileged"];
+    expect(templatesOf(fromCronJob(parts, { accept, variables: { IP: "::1" } }))).toMatchObject([
+      { user: "root", hostFolders: [{ target: "/host" }], environment: { IP: "::1" } },
     ]);
   });
 
   it.each([
-    ["another kind", { kind: "Deployment", metadata: { name: "a" } }, "kubernetes.no-equal "],
-    ["no object", [], "kubernetes.no-equal "],
-    ["no schedule", cronJob({ schedule: "" }), "kubernetes.schedule /spec/schedule"],
-    ["@every", cronJob({ schedule: "@every soon" }), "kubernetes.schedule /spec/schedule"],
-    [
-      "several pods",
-      cronJob({}, {}, { completions: 3 }),
-      "kubernetes.no-equal /spec/jobTemplate/spec/completions",
-    ],
-    [
-      "several containers",
-      cronJob({}, { initContainers: [{ name: "b", image: "b" }] }),
-      "kubernetes.no-equal /spec/jobTemplate/spec/template/spec/containers",
-    ],
-    ["a wrong image", cronJob({}, container({ image: "A B" })), "kubernetes.manifest "],
-  ])("%s: refused, and nothing comes out", (_, object, expected) => {
-    expect(imported(object)?.manifests).toEqual([]);
-    expect(reported(object)).toContain(`error ${expected}`);
+    [{ spec: { schedule: "" } }, "kubernetes.schedule /spec/schedule"],
+    [{ spec: { schedule: "@every soon" } }, "kubernetes.schedule /spec/schedule"],
+    [{ spec: { suspend: "maybe" } }, "kubernetes.manifest /spec/suspend"],
+    [{ job: { suspend: true } }, "kubernetes.no-equal /spec/jobTemplate/spec/suspend"],
+    [{ job: { completions: 3 } }, "kubernetes.no-equal /spec/jobTemplate/spec/completions"],
+    [{ pod: { initContainers: [{ image: "b" }] } }, `kubernetes.no-equal ${POD}/containers`],
+    [{ container: { args: "a" } }, `kubernetes.manifest ${POD}/containers/0/args`],
+    [{ container: { image: "A B" } }, expect.stringMatching(/^image\./)],
+  ])("with %j is left out", (parts, fault) => {
+    expect(outcomesOf(fromCronJob(parts))).toEqual(["left out"]);
+    expect(faultsOf(fromCronJob(parts))).toEqual([fault]);
+  });
+});
+
+describe("a Job", () => {
+  it.each([
+    ["memory", "1288490188800m", "1288490189"],
+    ["memory", "1.2Gi", "1288490189"],
+    ["memory", "100.1Mi", "104962458"],
+    ["cpu", "1500u", "2m"],
+    ["cpu", 0.0005, "1m"],
+    ["cpu", "25e-4", "3m"],
+  ])("has the %s %s rounded up to %s", (kind, amount, rounded) => {
+    const container = { resources: { limits: { [kind]: amount } } };
+    expect(templatesOf(importKubernetes([job({ container })]))).toMatchObject([
+      { resources: { [kind]: rounded } },
+    ]);
   });
 
-  it("reads what kubectl get prints: a List, with what the cluster added", () => {
+  const condition = (type: string, status: string) => ({
+    conditions: [{ type, status, reason: "A" }],
+  });
+
+  it.each([
+    condition("Complete", "True"),
+    condition("Failed", "True"),
+    condition("FailureTarget", "True"),
+    { succeeded: 1, completionTime: "2026-12-01T10:00:00Z" },
+    { failed: 1 },
+    { active: 1 },
+    { startTime: "2026-12-01T10:00:00Z" },
+  ])("with the status %j does not run again", (status) => {
+    const entries = importKubernetes([job({ status })]);
+    expect(outcomesOf(entries)).toEqual(["left out"]);
+    expect(faultsOf(entries)).toEqual(["kubernetes.ended /status"]);
+  });
+
+  it.each([{}, { active: 0 }, condition("Failed", "False"), condition("Suspended", "True")])(
+    "with the status %j has not started, and is converted",
+    (status) => {
+      expect(outcomesOf(importKubernetes([job({ status })]))).toEqual(["converted"]);
+    },
+  );
+});
+
+describe("a file", () => {
+  it.each([
+    [{ kind: "Deployment", metadata: { name: "a" } }, "skipped"],
+    [{ kind: "Cronjob", metadata: { name: "a" } }, "left out"],
+    [[], "left out"],
+  ])("with the object %j: %s", (object, outcome) => {
+    expect(outcomesOf(importKubernetes([object]))).toEqual([outcome]);
+  });
+
+  it("can be what kubectl get prints: a List, with what the cluster added", () => {
     const added = { uid: "1", resourceVersion: "2", creationTimestamp: "2026-10-13T00:00:00Z" };
-    const owner = [{ apiVersion: "batch/v1", kind: "CronJob", name: "report", controller: true }];
-    const own = {
-      kind: "Job",
-      metadata: { name: "once", namespace: "reports", ...added },
-      spec: { selector: { matchLabels: { a: "b" } }, suspend: false, template: { spec: POD } },
-      status: { completionTime: "2026-10-13T00:00:00Z", succeeded: 1 },
-    };
-    const made = { ...own, metadata: { name: "report-29", ownerReferences: owner } };
-    const found = fromKubernetes({ kind: "List", items: [own, made] });
-    expect(found.map(({ object, manifests }) => [object, manifests.length])).toEqual([
-      ["Job/once", 1],
-      ["Job/report-29", 0],
+    const ownerReferences = [{ kind: "CronJob", name: "tidy", controller: true }];
+    const own = job({ metadata: { namespace: "reports", ...added } });
+    const spec = { ...own.spec, selector: { matchLabels: { a: "b" } }, suspend: false };
+    const items = [{ ...own, spec }, job({ metadata: { name: "tidy-29", ownerReferences } })];
+    const entries = importKubernetes([{ kind: "List", items }]);
+    expect(outcomesOf(entries)).toEqual(["converted", "left out"]);
+    expect(entries).toMatchObject([
+      { place: "Job/migrate", steps: [expect.stringContaining("-n reports")] },
+      { place: "Job/tidy-29" },
     ]);
-    expect(found[0]?.namespace).toBe("reports");
-    expect(found[0]?.diagnostics.map(({ code }) => code)).toEqual(["kubernetes.ended"]);
+    const all = importKubernetes([{ kind: "List", items: [...items, cronJob({})] }]);
+    expect(outcomesOf(all)).toEqual(["converted", "skipped", "converted"]);
+  });
+
+  it("never gives a changed name that another object has", () => {
+    const jobs = ["a.b", "a-b"].map((name) => cronJob({ metadata: { name } }));
+    expect(manifestsOf(importKubernetes(jobs))).toMatchObject([{ name: "a-b-2" }, { name: "a-b" }]);
+  });
+
+  it.each([
+    [undefined, ["converted", "left out", "converted"]],
+    ["one", ["converted", "skipped", "converted"]],
+    ["two", ["skipped", "converted", "converted"]],
+  ])("with one name in two namespaces and -n %s gives %j", (namespace, outcomes) => {
+    const objects = [{ namespace: "one" }, { namespace: "two" }, { name: "anywhere" }].map(
+      (metadata) => cronJob({ metadata }),
+    );
+    expect(outcomesOf(importKubernetes(objects, { namespace }))).toEqual(outcomes);
   });
 });

@@ -7,10 +7,11 @@ import {
   parseQuantity,
 } from "@mesh/declaration";
 import { cronJobManifests, jobManifests } from "@mesh/declaration/testing";
+import { toKubernetes } from "@mesh/kubernetes";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { fromKubernetes, toKubernetes } from "../src/index.ts";
-import { at } from "./manifests.ts";
+import { importKubernetes } from "../src/index.ts";
+import { manifestsOf } from "./sources.ts";
 
 type FailureRule = NonNullable<JobTemplate["failurePolicy"]>["rules"][number];
 
@@ -86,28 +87,20 @@ function present<T extends object>(value: T): T {
   return Object.fromEntries(Object.entries(value).filter(([, one]) => isThere(one))) as T;
 }
 
+const roundTrip = (manifest: JobManifest) =>
+  manifestsOf(importKubernetes(toKubernetes(manifest).objects));
+
 describe("to Kubernetes and back", () => {
   const job = jobManifests().map(
     ({ kind, name, ...template }): JobManifest => ({ kind, name, ...knownToBoth(template) }),
   );
-  it.each([
-    [undefined, undefined],
-    [{ cpu: "500m" }, { cpu: "500m" }],
-    [{ memory: "1Gi" }, { memory: "1Gi" }],
-    [
-      { cpu: "100m", memory: "128Mi" },
-      { cpu: "100m", memory: "128Mi" },
-    ],
-  ])("the resources %j limit only what they name, and come back", (resources, limits) => {
-    const manifest = { kind: "Job", name: "a", image: "example.org/a:1", resources } as const;
-    const [object] = toKubernetes(manifest).objects;
-    const requests = { cpu: "100m", memory: "128Mi", ...resources };
-    const [container] = at(object, "spec", "template", "spec", "containers") as {
-      resources: object;
-    }[];
-    expect(container?.resources).toEqual({ requests, limits });
-    expect(fromKubernetes(object)[0]?.manifests).toEqual([manifest]);
-  });
+  it.each([undefined, { cpu: "500m" }, { memory: "1Gi" }, { cpu: "100m", memory: "128Mi" }])(
+    "keeps the resources %j",
+    (resources) => {
+      const manifest = { kind: "Job", name: "a", image: "example.org/a:1", resources } as const;
+      expect(roundTrip(manifest)).toEqual([manifest]);
+    },
+  );
 
   it("keeps the entrypoint, limits, pull policy and disconnect tolerance", () => {
     const limits = fc.constantFrom(
@@ -128,8 +121,8 @@ describe("to Kubernetes and back", () => {
     fc.assert(
       fc.property(fields, (own) => {
         const manifest = { kind: "Job", name: "a", image: "example.org/a:latest", ...own } as const;
-        const [back] = fromKubernetes(toKubernetes(manifest).objects[0]);
-        expect(back).toEqual({ object: "Job/a", manifests: [manifest], diagnostics: [] });
+        expect(importKubernetes(toKubernetes(manifest).objects)).toMatchObject([{ steps: [] }]);
+        expect(roundTrip(manifest)).toEqual([manifest]);
       }),
     );
   });
@@ -140,41 +133,30 @@ describe("to Kubernetes and back", () => {
         { name: "db", key: "user", env: "USER" },
         { name: "db", env: "PASS" },
       ],
-      false,
     ],
-    [[{ name: "db", file: "db", env: "PASS" }, { name: "tls" }, { name: "api", env: "API" }], true],
-  ])("keeps the secrets %j", (secrets, hasVolume) => {
+    [[{ name: "db", file: "db", env: "PASS" }, { name: "tls" }, { name: "api", env: "API" }]],
+  ])("keeps the secrets %j", (secrets) => {
     const manifest = { kind: "Job", name: "a", image: "example.org/a:1", secrets } as const;
-    const [object] = toKubernetes(manifest).objects;
-    expect(JSON.stringify(object)).toContain('"secretKeyRef":{"name":"db","key":"value"}');
-    expect(JSON.stringify(object).includes("/run/secrets")).toBe(hasVolume);
-    expect(fromKubernetes(object)[0]?.manifests).toEqual([manifest]);
+    expect(roundTrip(manifest)).toEqual([manifest]);
   });
 
   it("turns the command after an empty entrypoint into the entrypoint", () => {
     const manifest = { kind: "Job", name: "a", image: "a:1", entrypoint: [] } as const;
-    expect(toKubernetes(manifest).objects).toEqual([]);
-    const [object] = toKubernetes({ ...manifest, command: ["run"] }).objects;
-    expect(fromKubernetes(object)[0]?.manifests).toMatchObject([{ entrypoint: ["run"] }]);
-  });
-
-  it("warns that background work is not waited for", () => {
-    const manifest = { kind: "Job", name: "a", image: "a:1", waitForBackground: true } as const;
-    const { objects, diagnostics } = toKubernetes(manifest);
-    expect(objects).toHaveLength(1);
-    const warning = { code: "kubernetes.command", pointer: "/waitForBackground" };
-    expect(diagnostics).toContainEqual(expect.objectContaining(warning));
+    expect(roundTrip({ ...manifest, command: ["run"] })).toMatchObject([{ entrypoint: ["run"] }]);
   });
 
   it("is the same manifest, for all that both know", () => {
     fc.assert(
       fc.property(fc.oneof(job, cronJobManifests().map(cronJobKnownToBoth)), (manifest) => {
-        const { objects, diagnostics } = toKubernetes(manifest);
+        // An Ignore rule without a deadline is exported only on request.
+        const accept = ["kubernetes.failure-policy"];
+        const { objects, diagnostics } = toKubernetes(manifest, { accept });
         expect(diagnostics.filter(({ severity }) => severity === "error")).toEqual([]);
-        const back = objects.flatMap((object) => fromKubernetes(object));
-        expect(back.flatMap(({ manifests }) => manifests)).toEqual([manifest]);
-        const lost = back.flatMap((one) => one.diagnostics.map(({ code }) => code));
-        expect(lost).not.toContain("kubernetes.no-equal");
+        const { volumeClaims = [] } = manifest.kind === "Job" ? manifest : manifest.jobTemplate;
+        const volumes = Object.fromEntries(volumeClaims.map(({ claim }) => [claim, "empty"]));
+        const back = importKubernetes(objects, { volumes });
+        expect(back.flatMap(({ faults }) => faults)).toEqual([]);
+        expect(manifestsOf(back)).toEqual([manifest]);
       }),
       { numRuns: 500 },
     );

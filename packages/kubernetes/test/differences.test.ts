@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { fromKubernetes } from "../src/index.ts";
+import { toKubernetes } from "../src/index.ts";
 import {
   at,
   container,
@@ -37,6 +37,31 @@ describe("a Job's pod", () => {
     expect(errorsOf(manifest)).toEqual(["error kubernetes.command /waitForBackground"]);
     expect(said(manifest)).toContain("remove waitForBackground");
     expect(podOf(manifest, { accept: ["kubernetes.command"] })).toBeDefined();
+  });
+
+  it.each([undefined, { cpu: "500m" }, { memory: "1Gi" }, { cpu: "100m", memory: "128Mi" }])(
+    "with the resources %j limits only what they name",
+    (resources) => {
+      const requests = { cpu: "100m", memory: "128Mi", ...resources };
+      const found = at(podOf(job({ resources })), "containers", 0, "resources");
+      expect(found).toEqual({ requests, limits: resources });
+    },
+  );
+
+  it.each([
+    [[{ name: "db", env: "PASS" }], false],
+    [[{ name: "db", file: "db", env: "PASS" }, { name: "tls" }], true],
+  ])("with the secrets %j has their variables, and a volume: %s", (secrets, hasVolume) => {
+    const text = JSON.stringify(podOf(job({ secrets })));
+    expect(text).toContain('"secretKeyRef":{"name":"db","key":"value"}');
+    expect(text.includes("/run/secrets")).toBe(hasVolume);
+  });
+
+  it("has the command in place of an empty entrypoint, and is refused without one", () => {
+    const pod = podOf(job({ entrypoint: [], command: ["run"] }));
+    expect(pod).toMatchObject({ containers: [{ command: ["run"] }] });
+    const manifest = { kind: "Job", name: "a", image: IMAGE, entrypoint: [] } as const;
+    expect(toKubernetes(manifest).objects).toEqual([]);
   });
 
   it("has one volume for a claim that it mounts twice", () => {
@@ -93,36 +118,5 @@ describe("a module's container", () => {
       (one) => `${Object.keys(one)}` !== `${Object.keys(kind)}`,
     );
     for (const other of others) expect(said(mounting(other))).not.toContain(words);
-  });
-});
-
-describe("an imported Job", () => {
-  const imported = (limits: object, status: object = {}) => {
-    const containers = [{ name: "a", image: IMAGE, resources: { limits } }];
-    const spec = { template: { spec: { containers } } };
-    return fromKubernetes({ kind: "Job", metadata: { name: "a" }, spec, status })[0];
-  };
-
-  it.each([
-    ["memory", "1288490188800m", "1288490189"],
-    ["memory", "1.2Gi", "1288490189"],
-    ["memory", "100.1Mi", "104962458"],
-    ["cpu", "1500u", "2m"],
-    ["cpu", 0.0005, "1m"],
-    ["cpu", "25e-4", "3m"],
-  ])("has the %s %s rounded up to %s", (kind, amount, rounded) => {
-    expect(at(imported({ [kind]: amount }), "manifests", 0, "resources", kind)).toBe(rounded);
-  });
-
-  it.each([
-    ["Failed", "True", ["kubernetes.ended"]],
-    ["FailureTarget", "True", ["kubernetes.ended"]],
-    ["Complete", "True", ["kubernetes.ended"]],
-    ["Failed", "False", []],
-    ["Suspended", "True", []],
-  ])("with the condition %s: %s gets %j", (type, status, codes) => {
-    const { diagnostics = [] } =
-      imported({}, { conditions: [{ type, status, reason: "A" }] }) ?? {};
-    expect(diagnostics.map(({ code }) => code)).toEqual(codes);
   });
 });

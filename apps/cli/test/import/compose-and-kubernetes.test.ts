@@ -1,11 +1,26 @@
-import { join } from "node:path";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { parseManifestsYaml } from "@mesh/declaration/yaml";
-import { describe, expect, it } from "vitest";
-import { mesh } from "../support/mesh.ts";
+import { afterAll, describe, expect, it } from "vitest";
+import { mesh, temporaryFolder } from "../support/mesh.ts";
 
 const cases = join(import.meta.dirname, "../cases");
 const image = `docker.io/library/busybox@sha256:${"0123456789abcdef".repeat(4)}`;
 const manifestsIn = (out: string) => parseManifestsYaml(out).manifests;
+const named = (stem: string) => expect.stringMatching(`^${stem}-[0-9a-f]{8}$`);
+
+const folder = temporaryFolder();
+afterAll(folder.remove);
+
+/** Writes the files, and runs an import beside them. */
+function withFiles(files: Readonly<Record<string, string | object>>, command: string) {
+  for (const [name, content] of Object.entries(files)) {
+    const path = join(folder.path, name);
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, typeof content === "string" ? content : JSON.stringify(content));
+  }
+  return mesh(["import", ...command.split(" ")], { workingDirectory: folder.path });
+}
 
 describe("mesh import compose", () => {
   const compose = (stdin: string, ...argv: string[]) =>
@@ -15,54 +30,81 @@ describe("mesh import compose", () => {
     const all = Object.entries(labels).map(([key, value]) => [`ofelia.${type}.it.${key}`, value]);
     const ofelia = { image: "mcuadros/ofelia", labels: Object.fromEntries(all) };
     return JSON.stringify({
+      name: "shop",
       services: { ofelia, app: { image: "acme/app:1" }, own: { build: "." } },
     });
   };
 
-  it("takes the jobs of Ofelia with the images, settings and volumes of their services", async () => {
-    const ran = await mesh(["import", "compose", join(cases, "ofelia-compose.yaml")]);
+  it("takes the jobs with the images, settings and volumes of their services", async () => {
+    const file = join(cases, "ofelia-compose.yaml");
+    const ran = await mesh(["import", "compose", file, "--env", "FROM_SHELL=b"]);
     expect(ran.exitCode).toBe(3);
     expect(manifestsIn(ran.out)).toMatchObject([
       {
-        name: "tagger",
+        name: named("tagger"),
         schedule: "0 3 * * *",
         timezone: "Europe/Madrid",
         concurrencyPolicy: "Skip",
         jobTemplate: {
           command: ["sh", "-c", 'tag --all "$(date)"'],
-          hostFolders: [{ name: "srv-music", readOnly: true }],
-          volumeClaims: [{ claim: "tags" }],
+          hostFolders: [
+            { name: "srv-music", readOnly: true },
+            { name: "var-lib-docker-volumes-tags-data", target: "/tags" },
+          ],
+          user: "root",
         },
       },
       {
-        name: "sync",
+        name: named("sync"),
         schedule: "0 */6 * * *",
         jobTemplate: {
           image: "acme/sync:1",
           command: ["sync", "--once"],
-          environment: { KEY: "a" },
+          environment: { KEY: "a", FROM_SHELL: "b" },
           resources: { limits: { cpu: "none", memory: "512Mi" } },
         },
       },
-      { name: "beat", jobTemplate: { command: ["date"] } },
-      { name: "fast", everySeconds: 10 },
-      { name: "dump", schedule: "30 2 * * 1-5", jobTemplate: { image: "postgres:17" } },
+      { name: named("beat"), jobTemplate: { command: ["date"] } },
+      { name: named("fast"), everySeconds: 10 },
     ]);
     for (const printed of [
-      "# - ofelia.slack-webhook: see mesh status for runs that failed",
-      "# - it took these variables from the shell: FROM_SHELL",
-      "# - its node must offer /srv/music as the folder srv-music",
-      "# - it ran inside the running container of db; here in a new one of its image,",
-      "# - these labels are not supported: user",
+      "srv-music: {path: /srv/music}",
+      "error: left out: job-run.vars, job-exec.dump; all else was imported",
+      "help: run the command again with --env TAG=latest --via-docker --on host=<name>",
     ]) {
-      expect(ran.out).toContain(printed);
+      expect(ran.err).toContain(printed);
     }
-    expect(ran.err).toContain("help: docker compose config | mesh import compose -");
+    expect((await mesh(["import", "compose", file])).err).toContain("--env FROM_SHELL=<value>");
+  });
+
+  it("names the labels of Ofelia itself, which it does not import", async () => {
+    const { err } = await mesh(["import", "compose", join(cases, "ofelia-compose.yaml")]);
+    expect(err).toMatch(/to do: ofelia: ofelia.slack-webhook .*not imported/);
+  });
+
+  it.each([
+    ["a value", "TAG=2", "A=b", "b"],
+    ["quotes and comments", '# the tag\nexport TAG="2" # pinned', "A='b # c'", "b # c"],
+    ["a mark and CRLF", "\ufeffTAG=2\r\n", "\ufeffA=b\r\n", "b"],
+    ["a variable in .env", `MAJOR=2\nTAG=\${MAJOR}`, "A=b", "b"],
+    ["a variable in the env_file", "TAG=2", `A=v\${TAG}`, "v2"],
+  ])("reads .env and an env_file beside the file, with %s", async (_, dotEnv, own, value) => {
+    const labels = { "ofelia.job-run.a.schedule": "@daily", "ofelia.job-run.a.container": "app" };
+    const app = { image: "app:$TAG", env_file: "conf/app.env" };
+    const services = { ofelia: { image: "mcuadros/ofelia", labels }, app };
+    const files = { "shop/c.yaml": { services }, "shop/.env": dotEnv, "shop/conf/app.env": own };
+    expect(manifestsIn((await withFiles(files, "compose shop/c.yaml")).out)).toMatchObject([
+      { jobTemplate: { image: "app:2", environment: { A: value } } },
+    ]);
   });
 
   it.each([
     ["0 15 10 * * MON", "15 10 * * 1"],
-    ["30 15 10 * * *", "15 10 * * *"],
+    ["30 15 10 * * *", "30 15 10 * * *"],
+    ["*/10 * * * * *", "*/10 * * * * *"],
+    ["*/15 * * * * *", "*/15 * * * * *"],
+    ["*/7 * * * * *", "*/7 * * * * *"],
+    ["*/10 0 9 * * *", "*/10 0 9 * * *"],
     ["@weekly", "0 0 * * 0"],
     ["@every 1m", "* * * * *"],
     ["@every 1h0m0s", "0 * * * *"],
@@ -70,28 +112,36 @@ describe("mesh import compose", () => {
     ["@every 24h", "0 0 * * *"],
   ])("the schedule %s is %s", async (schedule, expected) => {
     const ran = await compose(withLabels("job-run", { schedule, image }));
-    expect(manifestsIn(ran.out)).toMatchObject([{ name: "it", schedule: expected }]);
-    const counts = schedule.startsWith("@every");
+    const hasSeconds = expected.split(" ").length === 6;
+    expect(manifestsIn(ran.out)).toMatchObject([
+      { name: named("it"), schedule: expected, ...(hasSeconds && { dialect: "cron-parser" }) },
+    ]);
+    const counts = hasSeconds || schedule.startsWith("@every");
     expect(ran.err.split("\n").at(-1)).toBe(
       counts ? "Not compared: 3 of 3 start times; see the notes." : "All start times match.",
     );
   });
 
   it.each([
-    [{ schedule: "*/10 * * * * *", image }, "fires several times a minute"],
-    [{ schedule: "*/15 * * * * *", image }, "write it as an interval: @every 15s"],
-    [{ schedule: "*/7 * * * * *", image }, "dialect: cron-parser"],
-    [{ schedule: "*/10 0 9 * * *", image }, "dialect: cron-parser"],
+    [{ schedule: "30 0 9 1 * 1", image }, "has seconds and two day fields"],
     [{ schedule: "@every 500ms", image }, "is not an interval of whole seconds"],
     [{ schedule: "@every soon", image }, "is not an interval of whole seconds"],
     [{ schedule: "0 0 24 * * *", image }, "hour value 24 is out of range"],
     [{ image }, "there is no schedule"],
-    [{ schedule: "@daily", container: "gone" }, "no service of this file has the container gone"],
-    [{ schedule: "@daily", container: "shop_own_1" }, "the service own has no image"],
+    [{ schedule: "@daily", container: "gone" }, "of the container gone are not known"],
   ])("%j: left out, with the reason", async (labels, reason) => {
     const ran = await compose(withLabels("job-run", labels));
     expect(ran).toMatchObject({ exitCode: 2, out: "" });
     expect(ran.err).toContain(reason);
+  });
+
+  it("runs the image that Compose built for a service without one", async () => {
+    const ran = await compose(
+      withLabels("job-run", { schedule: "@daily", container: "shop_own_1" }),
+    );
+    expect(manifestsIn(ran.out)).toMatchObject([
+      { jobTemplate: { image: "shop-own", imagePullPolicy: "Never" } },
+    ]);
   });
 
   it("a file without jobs, and one that is no YAML: exit code 2", async () => {
@@ -108,7 +158,8 @@ describe("mesh import compose", () => {
 });
 
 describe("mesh import kubernetes", () => {
-  const kubernetes = (stdin: string) => mesh(["import", "kubernetes", "-"], { stdin });
+  const kubernetes = (stdin: string, ...argv: string[]) =>
+    mesh(["import", "kubernetes", "-", ...argv], { stdin });
   const pod = { spec: { containers: [{ image }], restartPolicy: "Never" } };
   const cronJob = (name: string, namespace: string) => ({
     kind: "CronJob",
@@ -121,21 +172,41 @@ describe("mesh import kubernetes", () => {
   });
 
   it("takes what kubectl get prints, and compares with the schedule of Kubernetes", async () => {
-    const items = [cronJob("a", "reports"), { kind: "ConfigMap", metadata: { name: "b" } }];
+    const items = [cronJob("a", "reports"), { kind: "Service", metadata: { name: "b" } }];
     const ran = await kubernetes(JSON.stringify({ kind: "List", items }));
     expect(ran.exitCode).toBe(0);
     expect(manifestsIn(ran.out)).toMatchObject([{ name: "a" }, { name: "a-weekdays" }]);
     expect(ran.out).toContain("# - it was in the namespace reports: apply it with -n reports");
     expect(ran.err).toContain("KUBERNETES START");
     expect(ran.err).toContain("All start times match.");
-    expect(ran.err).toContain("warning: ConfigMap/b: only the values");
+    expect(ran.err).toContain("note: Service/b: only CronJobs and Jobs are imported");
   });
 
-  it("takes one of two objects with the same name, since a namespace is in no manifest", async () => {
+  it("takes one of two objects with the same name, and the other with -n", async () => {
     const items = [cronJob("a", "one"), cronJob("a", "two")];
     const ran = await kubernetes(JSON.stringify({ kind: "List", items }));
     expect(manifestsIn(ran.out)).toHaveLength(2);
-    expect(ran.err).toContain("another object in the file has the same name");
+    expect(ran.exitCode).toBe(3);
+    expect(ran.err).toContain("another object in the file also has its name");
+    expect(ran.err).toContain("as with -n two");
+    const second = await kubernetes(JSON.stringify({ kind: "List", items }), "-n", "two");
+    expect([second.exitCode, manifestsIn(second.out).length]).toEqual([0, 2]);
+    expect(second.out).toContain("apply it with -n two");
+  });
+
+  it.each([
+    ["ConfigMap", "configMapRef", { environment: { REGION: "bm9ydGg=" } }],
+    ["Secret", "secretRef", { secrets: [{ name: "site", key: "REGION", env: "REGION" }] }],
+  ])("finds the %s of envFrom in a second file", async (kind, field, expected) => {
+    const containers = [{ image, envFrom: [{ [field]: { name: "site" } }] }];
+    const spec = { template: { spec: { containers } } };
+    const files = {
+      "job.yaml": { kind: "Job", metadata: { name: "a" }, spec },
+      "site.yaml": { kind, metadata: { name: "site" }, data: { REGION: "bm9ydGg=" } },
+    };
+    expect(await withFiles(files, "kubernetes job.yaml")).toMatchObject({ exitCode: 2, out: "" });
+    const ran = await withFiles(files, "kubernetes job.yaml site.yaml");
+    expect([ran.exitCode, manifestsIn(ran.out)]).toMatchObject([0, [expected]]);
   });
 
   it("brings back what was rendered for it", async () => {

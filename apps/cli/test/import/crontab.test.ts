@@ -8,22 +8,25 @@ import { mesh, temporaryFolder } from "../support/mesh.ts";
 const folder = temporaryFolder();
 afterAll(folder.remove);
 const cases = join(import.meta.dirname, "../cases/crontabs");
+const ON_HOST = ["--on", "host=web"];
 const crontab = (stdin: string, ...argv: string[]) =>
-  mesh(["import", "crontab", "-", ...argv], { stdin, workingDirectory: folder.path });
+  mesh(["import", "crontab", "-", ...ON_HOST, ...argv], { stdin, workingDirectory: folder.path });
+/** An imported name: its program, its machine and a digest. */
+const named = (stem: string) => expect.stringMatching(`^${stem}-web-[0-9a-f]{8}$`);
 const manifestsIn = (out: string) => parseManifestsYaml(out);
 const first = async (line: string, ...argv: string[]) => {
-  const { out } = await crontab(line, ...argv);
+  const { out, err } = await crontab(line, ...argv);
   const { manifests, diagnostics } = manifestsIn(out);
   expect(diagnostics).toEqual([]);
-  return { out, manifest: manifests[0] };
+  return { out, err, manifest: manifests[0] };
 };
 
 describe("mesh import crontab", () => {
   it.each(readdirSync(cases))("%s: all of it comes over, and nothing moves", async (name) => {
-    const ran = await mesh(["import", "crontab", join(cases, name), "--count", "20"]);
+    const ran = await mesh(["import", "crontab", join(cases, name), ...ON_HOST, "--count", "20"]);
     expect(ran.exitCode).toBe(0);
     expect(ran.err).toContain("CRON START");
-    expect(ran.err.split("\n").at(-1)).toBe("All start times match.");
+    expect(ran.err.split("\n")).toContain("All start times match.");
     const { manifests, diagnostics } = manifestsIn(ran.out);
     // A second manifest for the weekdays has to restrict both day fields.
     expect(diagnostics.filter(({ code }) => code !== "cron.both-day-fields")).toEqual([]);
@@ -36,7 +39,7 @@ describe("mesh import crontab", () => {
   it("keeps the clock of the machine, and cron's own rule for its changes", async () => {
     expect((await first("30 2 * * * /opt/report.py --all")).manifest).toMatchObject({
       kind: "CronJob",
-      name: "report",
+      name: named("report"),
       schedule: "30 2 * * *",
       timezone: "Europe/Belgrade",
       missed: "None",
@@ -44,7 +47,7 @@ describe("mesh import crontab", () => {
       jobTemplate: { command: ["/bin/sh", "-c", "/opt/report.py --all"] },
     });
     const summer = { now: () => Date.parse("2027-03-27T12:00Z"), stdin: "30 2 * * * x" };
-    const ran = await mesh(["import", "crontab", "-", "--count", "1"], summer);
+    const ran = await mesh(["import", "crontab", "-", ...ON_HOST, "--count", "1"], summer);
     const start = "Sun 2027-03-28 03:00:00 +02:00";
     expect(ran.err).toContain(`${start}  ${start}  x`);
   });
@@ -55,38 +58,51 @@ describe("mesh import crontab", () => {
       "# From line 3:",
       "# Who was here?",
       "# @daily last",
-      "# - @daily is converted to 0 0 * * *",
       "# - cron mailed its output to joe; here mesh logs shows it,",
-      "#   and webhooks report failures: docs/fleet/alerts.md",
-      "# - a raw-exec node runs it on the host as the agent's user, or as an unprivileged",
-      "#   user if the agent is root. Other engines need an image",
+      "#   and an alert reports a failure: docs/fleet/alerts.md",
+      "# - @daily is converted to 0 0 * * *",
+      "# - it runs as the agent's user, or, if that is root, as an unprivileged user;",
+      "#   --user names another",
     ]);
   });
 
-  it("names the files of its machine that a command uses, not addresses", async () => {
-    const stdin = "0 1 * * * /srv/dump.sh && curl https://example.com/done\n";
-    const { out } = await mesh(["import", "crontab", "-"], { stdin });
-    expect(out).toContain("# - it uses /srv/dump.sh of its machine\n");
+  it("is refused without --on or --image", async () => {
+    const ran = await mesh(["import", "crontab", "-"], { stdin: "0 3 1 1 * printenv MESH_ROOT" });
+    expect(ran).toMatchObject({ exitCode: 2, out: "" });
+    expect(ran.err).toMatch(/--image.*--on host=<name>/);
   });
 
-  it("reports what does the work of flock -n here", async () => {
+  it("names the files of its machine that an image lacks, not addresses", async () => {
+    const stdin = "0 1 * * * dump -o /srv/dump.sql && curl https://example.com/done\n";
+    const { err } = await crontab(stdin, "--image", "debian:13", "--no-system");
+    expect(err.match(/the image's \S+/g)).toEqual(["the image's /srv/dump.sql,"]);
+  });
+
+  it("reports what does the work of flock in an image", async () => {
     const lines = ["flock -n /tmp/a sync.sh", "flock -w 5 /tmp/b next.sh", "ls -n"];
     const stdin = lines.map((line) => `* * * * * ${line}\n`).join("");
-    const { out } = await mesh(["import", "crontab", "-"], { stdin });
-    expect(out.match(/is active: concurrencyPolicy: Skip/g)).toHaveLength(1);
+    const { out } = await crontab(stdin, "--image", "debian:13", "--accept", "home");
+    expect(out.match(/\w+(?= keeps its runs apart)/g)).toEqual(["Skip", "Queue"]);
+  });
+
+  it("starts the run that waited for its flock", async () => {
+    const { out } = await crontab("0 1,2 * * * flock /tmp/mail.lock send-mail", "--image", "a:1");
+    const period = "--from 2037-02-28T23:30Z --through 12h --run-time 70m".split(" ");
+    const ran = await mesh(["simulate", "-", "-o", "json", ...period], { stdin: out });
+    expect(ran.out.match(/"outcome": ?"create"/g)).toHaveLength(2);
   });
 
   it("reports which settings are about time, and for whom", async () => {
     const lines = "CRON_TZ=Asia/Tokyo\nTZ=UTC\nRANDOM_DELAY=5\n0 9 * * * a";
-    const { out, manifest } = await first(lines);
+    const { err, manifest } = await first(lines);
     expect(manifest).toMatchObject({
       timezone: "Asia/Tokyo",
       jobTemplate: { environment: { TZ: "UTC" } },
     });
     expect(manifest).not.toHaveProperty("dst");
-    expect(out).toContain("# - CRON_TZ is its time zone, as cronie reads it");
-    expect(out).toContain("# - TZ is only for the command");
-    expect(out).toContain("# - cronie started it with a random delay");
+    expect(err).toContain("note: line 1: cronie reads the lines below in this time zone");
+    expect(err).toMatch(/note: line 2: .*command/);
+    expect(err).toMatch(/note: line 3: .*delay/);
     expect((await first("0 9 * * * a")).out).not.toMatch(/TZ|delay/);
   });
 
@@ -102,66 +118,86 @@ describe("mesh import crontab", () => {
 
   it("finds out that lines name a user, or takes it from a flag", async () => {
     const lines = "0 9 * * * root run it\n0 9 * * * www do it";
-    expect((await first(lines)).manifest).toMatchObject({ name: "run-it" });
-    expect((await first(lines)).out).toContain("# - cron ran it as root; here it runs as the node");
-    expect((await first(lines, "--no-system")).manifest).toMatchObject({ name: "root-run" });
+    expect((await first(lines)).manifest).toMatchObject({ name: named("run-it") });
+    expect((await first(lines)).manifest).toMatchObject({ jobTemplate: { user: "root" } });
+    expect((await first(lines, "--no-system")).manifest).toMatchObject({ name: named("root-run") });
     expect((await first("0 9 * * * www do it", "--system")).manifest).toMatchObject({
-      name: "do-it",
+      name: named("do-it"),
     });
+  });
+
+  it("gives no line the ids of another user", async () => {
+    const lines = "*/10 * * * * www-data /srv/bin/resize\n15 4 * * * root /usr/sbin/rotate-keys";
+    const asRoot = ["--run-as", "0:0", "--folder", "/root"];
+    expect(await crontab(lines, ...asRoot)).toMatchObject({ exitCode: 2, out: "" });
+    const ran = await crontab(lines, ...asRoot, "--user", "root");
+    expect(ran.exitCode).toBe(0);
+    expect(manifestsIn(ran.out).manifests).toMatchObject([{ name: named("rotate-keys") }]);
+    expect(ran.err).toContain("note: line 1: it is a line of www-data, not of root");
+  });
+
+  it.each([
+    ["--cron vixie", "use one of debian, cronie, busybox, supercronic"],
+    ["--user a/b", "is not the name of an account"],
+    ["--env A", "NAME=VALUE"],
+  ])("refuses %s", async (flags, message) => {
+    const err = expect.stringContaining(message);
+    expect(await crontab("@daily a", ...flags.split(" "))).toEqual({ exitCode: 2, out: "", err });
   });
 
   it("names what cannot come with its line and a way out, and lets the others come", async () => {
     const ran = await crontab("@reboot mount-all\n0 9 * * * fine\n0 24 * * * never\n0 9 * * *");
     expect(ran.exitCode).toBe(3);
-    expect(manifestsIn(ran.out).manifests).toMatchObject([{ name: "fine" }]);
-    expect(ran.err).toContain("--> <stdin>:1:1");
+    expect(manifestsIn(ran.out).manifests).toMatchObject([{ name: named("fine") }]);
+    expect(ran.err).toContain("at line 1\n");
     expect(ran.err).toContain(
-      "leave this line in the crontab, or start the command from a systemd",
+      "start the command from a systemd unit, or leave this line in the crontab",
     );
     expect(ran.err).toContain("--> <stdin>:3:3");
     expect(ran.err).toContain("the line has no command");
-    expect(ran.err).toContain("error: 3 errors; all else was imported");
+    expect(ran.err).toContain("error: left out: line 1, line 3, line 4; all else was imported");
   });
 
   it("puts all into an image and on the nodes that are asked for", async () => {
-    const options = ["--image", "debian:13", "--on", "host=web-1", "--on", "disk=fast"];
+    const options = ["--image", "debian:13", "--on", "disk=fast"];
     const { out } = await crontab("0 9 * * * /opt/x", ...options);
     expect(manifestsIn(out).manifests[0]).toMatchObject({
       jobTemplate: {
         image: "debian:13",
         placement: [
-          { key: "host", operator: "equals", value: "web-1" },
+          { key: "host", operator: "equals", value: "web" },
           { key: "disk", operator: "equals", value: "fast" },
+          { key: "mesh/engine", operator: "not_equals", value: "raw-exec" },
         ],
       },
     });
-    expect(out).toContain("# - it runs in debian:13, which must contain its dependencies\n");
+    expect(out).toContain("# - it runs in debian:13, which must have its programs\n");
     expect(await crontab("", "--on", "web-1")).toMatchObject({ exitCode: 2 });
   });
 
   it("writes a file for each manifest, and never over one that is there", async () => {
     const lines = "0 9 * * * /opt/a.sh\n0 10 * * * /opt/a.sh";
     const ran = await crontab(lines, "--into", "jobs");
-    expect(ran).toMatchObject({
-      exitCode: 0,
-      out: "jobs/a.yaml: cronjob/a\njobs/a-2.yaml: cronjob/a-2",
-    });
-    const validated = await mesh(["validate", "--strict", join(folder.path, "jobs/a-2.yaml")]);
+    const [a = ""] = /a-web-[0-9a-f]{8}/.exec(ran.out) ?? [];
+    const out = [`${a}-2`, a].map((name) => `jobs/${name}.yaml: cronjob/${name}`).join("\n");
+    expect(ran).toMatchObject({ exitCode: 0, out });
+    const validated = await mesh(["validate", "--strict", join(folder.path, `jobs/${a}-2.yaml`)]);
     expect(validated.exitCode).toBe(0);
     const again = await crontab(`${lines}\n0 9 * * * new`, "--into", "jobs");
     expect(again.exitCode).toBe(2);
-    expect(again.err).toContain("jobs/a.yaml, jobs/a-2.yaml exists; nothing was written");
+    expect(again.err).toContain(`jobs/${a}-2.yaml, jobs/${a}.yaml exists; nothing was written`);
     expect(readdirSync(join(folder.path, "jobs"))).toHaveLength(2);
   });
 
   it("leaves nothing half done in a folder that it cannot write all to", async () => {
     const into = join(folder.path, "half");
     mkdirSync(into);
-    symlinkSync("gone", join(into, "b.yaml"));
+    const [, name] = /^name: (.*)/m.exec((await crontab("0 10 * * * /opt/b.sh")).out) ?? [];
+    symlinkSync("gone", join(into, `${name}.yaml`));
     const ran = await crontab("0 9 * * * /opt/a.sh\n0 10 * * * /opt/b.sh", "--into", "half");
     expect(ran).toMatchObject({ exitCode: 1, out: "" });
     expect(ran.err).toMatch(/^error: nothing was written to half: EEXIST/);
-    expect(readdirSync(into)).toEqual(["b.yaml"]);
+    expect(readdirSync(into)).toEqual([`${name}.yaml`]);
   });
 
   it("gives everything as data with -o json", async () => {
@@ -169,8 +205,8 @@ describe("mesh import crontab", () => {
     expect(JSON.parse(ran.out)).toMatchObject([
       {
         place: "line 1",
-        manifests: [{ name: "a" }],
-        next: [{ there: "2026-10-14T07:00:00Z", here: "2026-10-14T07:00:00Z", name: "a" }],
+        manifests: [{ name: named("a") }],
+        next: [{ there: "2026-10-14T07:00:00Z", here: "2026-10-14T07:00:00Z", name: named("a") }],
       },
       { place: "line 2", manifests: [], faults: [{ code: "crontab.no-equal" }] },
     ]);

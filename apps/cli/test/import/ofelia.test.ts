@@ -20,22 +20,28 @@ describe("five fields", () => {
   };
 
   it.each([
-    ["mcuadros/ofelia:0.3.22", "", "5 * * * *", /warning: .*as seconds.*All start times match/s],
-    ["mcuadros/ofelia:v0.3.0@sha256:ab", "", "5 * * * *", /if you meant minutes, write 0 0 5/],
+    ["mcuadros/ofelia:0.3.22", "", "5 * * * *", /as seconds.*All start times match/s],
+    ["mcuadros/ofelia:v0.3.0@sha256:ab", "", "5 * * * *", /if you meant minutes.*version 0.4/],
     ["mcuadros/ofelia", " --ofelia-version 0.3", "5 * * * *", /as seconds/],
     ["mcuadros/ofelia:0.4.0-beta.1", "", "0 5 * * *", /^(?!.*seconds).*All start times match/s],
     ["ghcr.io/netresearch/ofelia:0.3.1", "", "0 5 * * *", /^(?!.*seconds)/s],
-    ["mcuadros/ofelia:latest", "", "0 5 * * *", /warning: .*--ofelia-version.*Not compared/s],
+    ["mcuadros/ofelia:latest", " --ofelia-version 0.4", "0 5 * * *", /^(?!.*seconds)/s],
   ])("0 5 * * * under %s%s is %s", async (image, flags, schedule, report) => {
-    const { manifests, err } = await compose(image, "0 5 * * *", flags);
+    const { manifests, out, err } = await compose(image, "0 5 * * *", flags);
     expect(manifests).toMatchObject([{ schedule }]);
-    expect(err).toMatch(report);
+    expect(out + err).toMatch(report);
   });
 
-  it("a step in the first field of 0.3 is refused, with both readings", async () => {
-    const { exitCode, err } = await compose("mcuadros/ofelia:0.3.22", "*/5 * * * *");
-    expect(exitCode).toBe(2);
-    expect(err).toMatch(/write 0 \*\/5 \* \* \* \*.*@every/);
+  it("are left out if the version is not known", async () => {
+    const err = expect.stringContaining("--ofelia-version <0.3|0.4>");
+    const ran = await compose("mcuadros/ofelia:latest", "0 5 * * *");
+    expect(ran).toMatchObject({ exitCode: 2, out: "", err });
+  });
+
+  it("have a step of seconds under 0.3, and a note with the other reading", async () => {
+    const { manifests, out } = await compose("mcuadros/ofelia:0.3.22", "*/5 * * * *");
+    expect(manifests).toMatchObject([{ schedule: "*/5 * * * * *", dialect: "cron-parser" }]);
+    expect(out).toContain("if you meant minutes");
   });
 });
 
@@ -55,7 +61,7 @@ network = shop_default
 no-overlap = true
 `;
   const backup = {
-    name: "back-up",
+    name: expect.stringMatching(/^back-up-[0-9a-f]{8}$/),
     schedule: "30 2 * * *",
     concurrencyPolicy: "Skip",
     jobTemplate: {
@@ -80,22 +86,27 @@ no-overlap = true
   ])("reads a file %s", async (_, text) => {
     const { manifests, err, exitCode } = await imported("ofelia --tz UTC", text);
     expect([exitCode, manifests]).toMatchObject([0, [backup]]);
-    expect(err).toContain("[global] is not imported: slack-webhook");
     expect(err).toContain("    shop-default: shop_default");
+  });
+
+  it("names the global settings, which it does not import", async () => {
+    const { err } = await imported("ofelia --tz UTC", ini);
+    expect(err).toContain("[global] is not imported: slack-webhook");
   });
 
   it.each([
     ["command = a; b", 0, "; starts a comment in the command of line 14"],
     ['command = sh -c "a b"', 0, "the quotes in line 14 are kept"],
-    ["dir = /a", 0, "these settings are not supported: dir"],
+    ["dir = /a", 0, "cd /a || exit"],
+    ["colour = red", 2, "colour has no equivalent for a job-run"],
     ['command = "a', 2, "line 14 has an unclosed quote"],
     ["image: b", 2, "line 14 is not a setting"],
     ["[job-run \u201cb\u201d\nimage = b", 3, "line 14 is not a section header"],
     ["[job-run]", 3, "line 14 has a job without a name"],
     ['[job-exec "b"]\nschedule=@daily\ncommand=b\ncontainer=db', 3, "with --compose"],
   ])("reports %j", async (line, exitCode, text) => {
-    const err = expect.stringContaining(text);
-    expect(await imported("ofelia", ini + line)).toMatchObject({ exitCode, err });
+    const ran = await imported("ofelia --tz UTC", ini + line);
+    expect([ran.exitCode, ran.out + ran.err]).toEqual([exitCode, expect.stringContaining(text)]);
   });
 
   it("takes containers, the time zone and the version from --compose", async () => {
@@ -110,7 +121,9 @@ no-overlap = true
         jobTemplate: { image: "db:1", networks: ["shop-default"] },
       },
     ]);
-    expect((await imported("ofelia --image db:2", job)).manifests).toMatchObject([
+    const alone = "ofelia --image db:2 --tz UTC --ofelia-version 0.3";
+    expect(await imported(alone, job)).toMatchObject({ exitCode: 2, out: "" });
+    expect((await imported(`${alone} --accept container`, job)).manifests).toMatchObject([
       { jobTemplate: { image: "db:2", entrypoint: [], command: ["dump"] } },
     ]);
   });

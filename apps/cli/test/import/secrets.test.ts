@@ -4,38 +4,26 @@ import { mesh } from "../support/mesh.ts";
 
 const comments = (out: string) => out.match(/^#.*$/gm)?.join("\n") ?? "";
 const crontab = (stdin: string, ...more: string[]) =>
-  mesh(["import", "crontab", "-", ...more], { stdin });
+  mesh(["import", "crontab", "-", "--on", "host=web", ...more], { stdin });
 
 describe("a secret in what is imported", () => {
   it.each([
-    ["30 2 * * * PGPASSWORD=s3cret pg_dump shop", "pg-dump-shop SECRET_PGPASSWORD"],
-    ["TOKEN=s3cret\n30 2 * * * sync", "sync TOKEN"],
-    ["DB_PASS=s3cret\n# it was s3cret\n@daily run", "run DB_PASS"],
-  ])("%s: the manifest refers to a secret instead", async (line, secret) => {
-    const ran = await crontab(line);
-    expect([ran.exitCode, parseManifestsYaml(ran.out).diagnostics]).toEqual([0, []]);
-    expect(ran.out + ran.err).not.toContain("s3cret");
-    for (const printed of [comments(ran.out), ran.err]) {
-      expect(printed).toContain(`mesh secret set ${secret}`);
-    }
-  });
-
-  it.each([
-    ["@daily cd /srv && DB_PASS='my s3cret' ./x.sh", "DB_PASS", "DB_PASS=*** ./x.sh"],
-    ["@daily mysql --password s3cret shop", "password", "--password *** shop"],
-    ["@daily mysqldump -u root -ps3cret shop", "password", "-u root -p*** shop"],
-  ])("%s: the comment hides it and names it, and the work keeps it", async (line, name, shown) => {
+    ["30 2 * * * PGPASSWORD=s3cret pg_dump shop", "SECRET_PGPASSWORD", "=*** pg_dump shop"],
+    ["TOKEN=s3cret\n30 2 * * * sync", "TOKEN", "* sync"],
+    ["DB_PASS=s3cret\n# it was s3cret\n@daily run", "DB_PASS", "it was ***"],
+    ["@daily cd /srv && DB_PASS='my s3cret' ./x.sh", "SECRET_DB_PASS", "DB_PASS=*** ./x.sh"],
+    ["@daily mysql --password s3cret shop", "SECRET_PASSWORD", "--password *** shop"],
+    ["@daily mysqldump -u a -ps3cret shop > /var/a.sql", "SECRET_PASSWORD", "-u a -p*** shop"],
+  ])("%j: the manifest refers to the secret %s instead", async (line, key, shown) => {
     const ran = await crontab(line);
     const { manifests, diagnostics } = parseManifestsYaml(ran.out);
+    const [, name] = /^name: (.*)/m.exec(ran.out) ?? [];
     expect([ran.exitCode, diagnostics]).toEqual([0, []]);
-    expect(JSON.stringify(manifests)).toContain("s3cret");
-    expect(manifests[0]).toHaveProperty("name", expect.not.stringContaining("cret"));
+    expect(manifests).toMatchObject([{ jobTemplate: { secrets: [{ name, key, env: key }] } }]);
+    expect(ran.out + ran.err + (await crontab(line, "-o", "json")).out).not.toContain("s3cret");
     expect(comments(ran.out)).toContain(shown);
     for (const printed of [comments(ran.out), ran.err]) {
-      expect(printed).toContain(`what looks like a secret (${name}): keep it out of the file`);
-      expect(printed).toContain(`mesh secret set ${name.toLowerCase().replace("_", "-")}`);
-      expect(printed).toContain("docs/fleet/storage.md#secrets");
-      expect(printed).not.toContain("s3cret");
+      expect(printed).toContain(`mesh secret set ${name} ${key}`);
     }
   });
 
@@ -59,11 +47,12 @@ describe("a secret in what is imported", () => {
       metadata: { name: "a" },
       spec: { template },
     };
-    const fromCompose = await mesh(["import", "compose", "-"], { stdin: compose });
-    expect(comments(fromCompose.out)).toContain("mesh secret set a PASSWORD");
+    const fromCompose = await mesh(["import", "compose", "-", "--tz", "UTC"], { stdin: compose });
+    expect(comments(fromCompose.out)).toMatch(/mesh secret set a-[0-9a-f]{8} PASSWORD/);
     expect(fromCompose.out).not.toMatch(/correct|horse/);
     const stdin = JSON.stringify(job);
     const fromKubernetes = await mesh(["import", "kubernetes", "-"], { stdin });
-    expect(comments(fromKubernetes.out)).toContain("a secret (API_KEY)");
+    expect(comments(fromKubernetes.out)).toContain("mesh secret set a API_KEY");
+    expect(fromKubernetes.out + fromKubernetes.err).not.toContain("s3cret");
   });
 });

@@ -41,8 +41,8 @@ spec:
 
 describe.each([
   ["render --to kubernetes -f", MANIFEST],
-  [`import crontab --image ${image}`, CRONTAB],
-  ["import compose", COMPOSE],
+  ["import crontab --on host=a", CRONTAB],
+  ["import compose --tz UTC", COMPOSE],
   ["import kubernetes", KUBERNETES],
 ])("mesh %s", (command, text) => {
   const run = (file: string, bytes: Buffer) => {

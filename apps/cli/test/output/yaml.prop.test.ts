@@ -3,7 +3,7 @@ import type { Entry } from "@mesh/importers";
 import fc from "fast-check";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { parse } from "yaml";
-import { offerLines } from "../../src/import/host-access.ts";
+import { offerLines } from "../../src/import/offer-lines.ts";
 import { mesh } from "../support/mesh.ts";
 import { startTestServer } from "../support/server.ts";
 
@@ -74,10 +74,11 @@ describe("ordinary text is read back as YAML 1.1 and 1.2", () => {
   it("from mesh import, below its comments", () =>
     assertReadBack(
       async (given) => {
-        // The import names each field that it does not know in a comment.
+        // The import names each unknown field that is accepted in a comment.
         const job = kubernetesJobOf(given);
-        const stdin = JSON.stringify({ ...job, spec: { ...job.spec, [given.join("")]: 1 } });
-        return (await mesh(["import", "kubernetes", "-"], { stdin })).out;
+        const field = given.join("");
+        const stdin = JSON.stringify({ ...job, spec: { ...job.spec, [field]: 1 } });
+        return (await mesh(["import", "kubernetes", "-", `--accept=${field}`], { stdin })).out;
       },
       (given) => ({ command: ["echo", ...given] }),
       10,
@@ -90,7 +91,7 @@ describe("ordinary text is read back as YAML 1.1 and 1.2", () => {
     });
     return assertReadBack(
       (given) => {
-        const entry = { manifests: [{}], offers: offersOf(given) } as unknown as Entry;
+        const entry = { offers: { ...offersOf(given), users: {} } } as unknown as Entry;
         const lines = offerLines([entry]);
         return lines.slice(lines.indexOf("offers:")).join("\n");
       },
