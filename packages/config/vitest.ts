@@ -48,8 +48,8 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
   jobs: ["explorer", "large-input"],
   concurrency: ["explorer", "large-input"],
   declaration: ["large-input"],
-  importers: ["fields.prop"],
-  kubernetes: ["kubectl", "round-trip.prop", "to-kubernetes.prop"],
+  importers: ["fields.prop", "names.prop", "passwords.prop", "round-trip.prop"],
+  kubernetes: ["kubectl", "to-kubernetes.prop"],
   scheduler: [
     "docs/recipes",
     "docs/readme",

@@ -13,7 +13,7 @@ const ON_HOST = "--on mesh/engine=raw-exec";
 const LINES = {
   archive: "tar cf all.tar -C / etc/passwd && tar tf all.tar >archive",
   identity: 'echo "$LOGNAME $HOME $SHELL $(pwd) $(id -un) $(umask) $(command -v ls)" >~/identity',
-  environment: "env | grep -Ev '^(MESH_[A-Z_]*|PATH|USER|OLDPWD)=' | sort >environment",
+  environment: "env | grep -Ev '^(MESH_[A-Z_]*|PATH|OLDPWD)=' | sort >environment",
   mask: "umask >mask",
   input: "cat >input%first%50\\% off",
   nohup: "nohup sh -c 'sleep 2; echo done >nohup' >/dev/null 2>&1 &",
@@ -220,7 +220,7 @@ onEngine("imported crontab lines", () => {
     return { output, code: Number(code), survivors: left("cron", name) };
   }
 
-  const asAlice = () => `--system ${ON_HOST} --run-as ${ID}:${ID}`;
+  const asAlice = () => `--system --cron debian ${ON_HOST} --run-as ${ID}:${ID}`;
 
   it("have the effects that they have under Debian's cron, by the end of their runs", async () => {
     const { names } = await importLines(crontab("0 0 29 2 *"), asAlice());

@@ -5,7 +5,6 @@ import { join } from "node:path";
 import type { Manifest } from "@mesh/declaration";
 import { runEnvironment } from "@mesh/jobs/internal";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { expandVariables } from "../src/expansion.ts";
 import { at, container, cronJob, errorsOf, IMAGE, job, module, podOf, said } from "./manifests.ts";
 
 interface Container {
@@ -39,7 +38,8 @@ function variablesOf(manifest: Manifest): Record<string, unknown> {
 /** The command line of the pod's process, after the expansion by Kubernetes. */
 function wordsOf(manifest: Manifest): readonly string[] {
   const { command = [], args = [] } = containerOf(manifest);
-  return [...command, ...args].map((word) => expandVariables(word, { MESH_RUN_ID: "expanded" }));
+  const expanded = (found: string) => (found === "$$" ? "$" : "expanded");
+  return [...command, ...args].map((word) => word.replace(/\$\$|\$\(MESH_RUN_ID\)/g, expanded));
 }
 
 function run(manifest: Manifest, variables: object = {}) {

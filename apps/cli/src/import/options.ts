@@ -97,13 +97,14 @@ function parseFolder(text: string): HostMount {
   );
 }
 
-/** The folders that no other one contains. Mounts cannot be nested, so their modes must agree. */
+/** The folders without those that another one covers. A read-only one covers no writable one. */
 function outerFolders(folders: readonly HostMount[]): readonly HostMount[] {
   return folders.filter((inner, index) => {
     const outer = folders.find((one, other) =>
       one.path === inner.path ? other < index : isPathWithin(inner.path, one.path),
     );
     if (outer === undefined || outer.readOnly === inner.readOnly) return outer === undefined;
+    if (inner.readOnly && outer.path !== inner.path) return true;
     const message = `--folder: ${inner.path} is part of ${outer.path}, and mounts cannot be nested`;
     throw badInput("usage.volume", message, "name only the outer one, or folders side by side");
   });

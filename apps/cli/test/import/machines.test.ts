@@ -39,7 +39,7 @@ const onHost = (text: string, host = "web") => imported(`crontab - --on host=${h
 const run = (line: string, text: string) =>
   server.mesh(["-n", namespace, ...line.split(" "), "-f", "-"], text);
 const stored = async () =>
-  (await server.client.cronJobs(namespace)).map(({ schedule: { id, spec }, jobTemplate }) => ({
+  (await server.client.cronJobs(namespace)).map(({ schedule: { uid: id, spec }, jobTemplate }) => ({
     id,
     name: spec.name,
     schedule: spec.schedule,

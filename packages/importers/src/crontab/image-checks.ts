@@ -3,13 +3,22 @@ import { hideSecrets, isPathWithin } from "@mesh/input";
 import type { Draft, Obstacle } from "../model/draft.ts";
 import type { HostMount } from "../model/entry.ts";
 import { folderOf, isSystemPath } from "../model/paths.ts";
-import { anyOf, dataPaths, MAX_COMMAND, OPTIONS, program } from "../shell/programs.ts";
+import {
+  anyOf,
+  dataPaths,
+  MAX_COMMAND,
+  OPTIONS,
+  program,
+  usesLocalServer,
+} from "../shell/programs.ts";
 import type { CronCommand } from "./process.ts";
-import { canSkip, needsHome } from "./user-dependence.ts";
+import { canSkip, needsHome, USES_NAME } from "./user-dependence.ts";
 
 const ON_HOST = "run it on its host, with --on and without --image";
 
-const RULES: readonly (Obstacle & { readonly test: (command: string) => boolean })[] = [
+const RULES: readonly (Obstacle & {
+  readonly test: (command: string, settings: object) => boolean;
+})[] = [
   {
     test: canSkip,
     message: "it has a guard, so it can succeed without its work if the image lacks something",
@@ -21,7 +30,7 @@ const RULES: readonly (Obstacle & { readonly test: (command: string) => boolean 
     accept: "systemd",
   },
   {
-    test: (command) => HOST_PROGRAMS.test(command),
+    test: (command, settings) => HOST_PROGRAMS.test(command) || usesLocalServer(command, settings),
     message: "it uses a service or the processes of its machine, which a container cannot reach",
     accept: "host",
   },
@@ -35,7 +44,6 @@ const RULES: readonly (Obstacle & { readonly test: (command: string) => boolean 
 const HOST_PROGRAMS = anyOf(
   program("at|batch|systemd-run|systemctl|service|screen|tmux|pkill|killall|reboot|shutdown"),
   program(`(?:docker|podman|docker-compose)${OPTIONS}(?:exec|run|restart|start|up|prune)`),
-  String.raw`\b(?:localhost|127\.0\.0\.1)\b`,
 );
 
 /** What a line in an image is checked against. */
@@ -52,7 +60,11 @@ export interface ImageContext {
 export function checkInImage(line: CronCommand, context: ImageContext, draft: Draft): void {
   const command = hideSecrets(withSettings(line), () => "$SECRET").text;
   for (const { test, ...obstacle } of RULES)
-    if (test(command)) draft.leaveOut({ ...obstacle, help: ON_HOST });
+    if (test(command, line.settings)) draft.leaveOut({ ...obstacle, help: ON_HOST });
+  if (line.user === undefined && USES_NAME.test(command)) {
+    const message = "it uses the name of its user, which the crontab does not give";
+    draft.leaveOut({ message, help: "give it", options: ["--user <name>"], accept: "user" });
+  }
   const { HOME } = line.settings;
   const usesHome = needsHome(command);
   if (usesHome && HOME === undefined && context.startsAtHome) {

@@ -81,7 +81,8 @@ function convert(line: TimingLine, context: Context, draft: Draft): void {
   const user = line.user ?? context.user;
   const settings = { ...context.variables, ...line.environment };
   const hasImage = image !== undefined;
-  const cronCommand = { command, input, user, settings, hasImage, timeZone: context.timeZone };
+  const machine = { hasImage, timeZone: context.timeZone, setsUser: cron !== "debian" };
+  const cronCommand = { command, input, user, settings, ...machine };
   const { policy, locks } = hasImage
     ? context.exclusionOf(line, draft)
     : { policy: NEVER_LATE, locks: [] };

@@ -17,6 +17,8 @@ export interface CronCommand {
   readonly timeZone: string;
   /** Whether it runs in an image of its own, which has nothing of the machine. */
   readonly hasImage: boolean;
+  /** Whether its cron sets `USER` beside `LOGNAME`. Debian's does not. */
+  readonly setsUser: boolean;
 }
 
 /** Settings that the entrypoint replaces. */
@@ -26,7 +28,7 @@ const NOT_PASSED = /^(?:SHELL|LOGNAME)$/;
 export function processOf(line: CronCommand): Partial<JobTemplate> {
   const { user, settings, hasImage, timeZone } = line;
   const environment = {
-    ...(user && { LOGNAME: user, USER: user }),
+    ...(user && { LOGNAME: user, ...(line.setsUser && { USER: user }) }),
     ...(hasImage && !isUtc(timeZone) && { TZ: timeZone }),
     ...Object.fromEntries(Object.entries(settings).filter(([name]) => !NOT_PASSED.test(name))),
   };
@@ -54,7 +56,7 @@ function onHost(line: CronCommand): readonly string[] {
   return [
     `${hasPath ? "mesh_path=$PATH " : ""}PATH="/usr/bin:/bin:$PATH"`,
     ...MACHINE_VARIABLES,
-    ...(user === undefined ? ownUser(dependsOnUser(line.command, "HOME" in settings)) : []),
+    ...(user === undefined ? ownUser(line, dependsOnUser(line.command, "HOME" in settings)) : []),
     ...MACHINE_UMASK,
     ...("HOME" in settings ? [SET_HOME] : OWN_HOME),
     ...(hasPath ? ["PATH=$mesh_path"] : []),
@@ -65,7 +67,7 @@ function inImage(line: CronCommand, zone: string | undefined): readonly string[]
   const { user, settings, command } = line;
   const needsZoneData = /^\w+\/[\w/+-]+$/.test(zone ?? "") && !isUtc(zone ?? "");
   return [
-    ...(user === undefined ? ownUser(false) : []),
+    ...(user === undefined ? ownUser(line, false) : []),
     `export LANG="\${LANG:-C.UTF-8}"; umask 022`,
     ...(needsZoneData && LOCAL_DATE.test(command.slice(0, MAX_COMMAND)) ? [ZONE_CHECK] : []),
     ...("HOME" in settings ? [SET_HOME] : []),
@@ -94,13 +96,13 @@ const MACHINE_UMASK = [
 ];
 
 /** A namespace's account has no name, and an empty one would turn `/srv/$LOGNAME` into `/srv`. */
-function ownUser(mustHaveName: boolean): readonly string[] {
+function ownUser({ setsUser }: CronCommand, mustHaveName: boolean): readonly string[] {
   const otherwise = mustHaveName
     ? '{\n  echo "mesh: the line depends on its user: import it with --user" >&2; exit 1; }'
     : "LOGNAME=$(command -p id -u)";
   return [
     `LOGNAME=$(command -p id -un 2>/dev/null) || ${otherwise}`,
-    `export LOGNAME USER="\${USER:-$LOGNAME}"`,
+    setsUser ? `export LOGNAME USER="\${USER:-$LOGNAME}"` : "export LOGNAME",
   ];
 }
 

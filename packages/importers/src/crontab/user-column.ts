@@ -31,8 +31,7 @@ export function mayHaveUsers(commands: readonly string[]): boolean {
   return commands.every((command) => {
     const user = possibleUser(command);
     const [, next = ""] = command.split(/\s+/);
-    const isProgram =
-      isKnownProgram(next) || /\/s?bin\/|^\.?\/\S*\.(?:sh|py|php|pl|rb|js)$/.test(next);
+    const isProgram = isKnownProgram(next) || /^\.?\//.test(next);
     // Node.js images have an account with the name of the program.
     if (user === "node") return /^(?:cd|node|np[mx]|yarn|\S*\/bin\/\w+)$/.test(next);
     return user !== undefined && !isKnownProgram(user) && isProgram;

@@ -17,7 +17,10 @@ const GUARD = anyOf(
 export const canSkip = (command: string): boolean =>
   GUARD.test(command) && /\|\||;|\bexit\b/.test(command);
 
-const USES_NAME = anyOf(String.raw`\$\{?(?:LOGNAME|USER)\b`, program("whoami|id|logname"));
+export const USES_NAME: RegExp = anyOf(
+  String.raw`\$\{?(?:LOGNAME|USER)\b`,
+  program("whoami|id|logname"),
+);
 const USES_HOME = /(?:^|[\s=;&|(<>"'`:])~(?:[/\s]|$)|\$\{?HOME\b/;
 const WORD_START = String.raw`(?:^|[\s=;&|("'\`])`;
 const USES_FOLDER = anyOf(
@@ -25,7 +28,7 @@ const USES_FOLDER = anyOf(
   program("pwd"),
   // A redirection, a word with a slash or an extension, and the plain argument of a file tool.
   String.raw`[<>]\s*["']?[\w.]`,
-  String.raw`${WORD_START}(?:[\w.*-]+/|\.{1,2}(?![^\s;&|)])|\*)`,
+  String.raw`${WORD_START}(?:(?!-)[\w.*-]+/|\.{1,2}(?![^\s;&|)])|\*)`,
   String.raw`${WORD_START}[\w*-]*\.[a-zA-Z$][^\s:@]*(?!\S)`,
   `${program("cd|touch|mkdir|rm|cp|mv|ln|cat|tee|find|ls|rsync|zip|gzip")}(?:\\s+-\\S+)*\\s+\\w`,
   // These write to the working directory unless they are told otherwise.
@@ -40,7 +43,7 @@ export function needsHome(command: string): boolean {
   const [before = ""] = command.split(/\bcd\s+["']?\//, 1);
   const rest = before
     .replace(/\s(?:-C\s*|--directory[= ])["']?\/[^;&|<>]*/g, "")
-    .replace(/\s(?:-i?name|--exclude|--include)[= ]\S+/g, "")
+    .replace(/\s(?:-i?name|--exclude|--include|-h|--host)[= ]\S+/g, "")
     // What follows a substitution continues its word, as in `/backups/$(date).tgz`.
     .replace(/(\$\([^()]*\)|`[^`]*`)[^\s;&|<>]+/g, "$1");
   return USES_FOLDER.test(rest);

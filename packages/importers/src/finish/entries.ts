@@ -15,7 +15,7 @@ export function finish(drafts: readonly Draft[], options: ImportOptions): readon
     const split = work && prepare({ ...work.template, ...fields }, draft, options);
     const values = split?.variables.map(([, value]) => value) ?? [];
     const original = draft.original.map((text) => hideValues(text, values));
-    const leftOut = { place, original, manifests: [], notes, steps: [], faults };
+    const leftOut = { place, original, manifests: [], notes, steps: work ? [] : steps, faults };
     if (split === undefined || heads[0] === undefined || faults.length > 0) return leftOut;
 
     const { name: first } = heads[0];

@@ -75,6 +75,8 @@ function mountsApart(draft: Draft): readonly HostMount[] {
     const claim = template?.volumeClaims?.find((one) => areNested(one.target, target));
     const own = AGENT_FOLDERS.find((folder) => areNested(folder, path));
     const isCovered = outer && path === outer.path + target.slice(outer.target.length);
+    if (isCovered && mount.readOnly && !outer.readOnly)
+      draft.notes.push(`${target} is writable here, as a part of ${outer.target}`);
     if (isCovered && (mount.readOnly || !outer.readOnly)) return [];
     const other = outer ?? claim;
     if (other) return refuse(draft, mount, `it overlaps the mount at ${other.target}`);

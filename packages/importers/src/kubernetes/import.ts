@@ -71,11 +71,13 @@ function readObject(object: FieldReader, bundle: Bundle, options: KubernetesOpti
 }
 
 function hasStarted(status: FieldReader): boolean {
-  const pods = ["active", "succeeded", "failed"].some((field) => status.number(field));
-  const isFinal = status
-    .maps("conditions")
-    .some((one) => one.text("type") !== "Suspended" && one.flag("status"));
-  return pods || isFinal || ["startTime", "completionTime"].some((field) => status.text(field));
+  const conditions = status.maps("conditions");
+  const has =
+    ["active", "succeeded", "failed"].some((field) => status.number(field)) ||
+    ["startTime", "completionTime"].some((field) => status.text(field)) ||
+    conditions.some((one) => one.text("type") !== "Suspended" && one.flag("status"));
+  for (const reader of [status, ...conditions]) reader.skipAll();
+  return has;
 }
 
 function addSteps({ steps, work }: Draft, namespace = "default"): void {

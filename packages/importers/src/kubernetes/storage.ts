@@ -20,7 +20,7 @@ export interface Storage {
 }
 
 interface Volume {
-  readonly kind: "claim" | "host" | "temporary" | "other";
+  readonly kind: "claim" | "host" | "device" | "temporary" | "other";
   /** Its name for `--volume`, which means the same data in every object of a namespace. */
   readonly id: string;
   readonly readOnly: boolean;
@@ -120,6 +120,9 @@ export function storageOf(
       storage.usesHostFiles = true;
     } else if (isSecrets(mount)) {
       storage.secrets.push(...(secrets?.() ?? []));
+    } else if (kind === "device") {
+      const message = `${id} is a socket or a device, to which a Job has no access`;
+      leaveOutAt(draft, path, { code: "kubernetes.volume", message, accept: target });
     } else if (kind !== "temporary") {
       const copy = "copy its files to a folder of the node, and name that";
       const fresh = kind === "claim" ? `use --volume ${id}=empty for a new claim, or ` : "";
@@ -151,8 +154,8 @@ function volumeOf(volume: FieldReader, ownId: string, subject: Subject): Volume 
     return { kind: "claim", id, readOnly: source.flag("readOnly") === true };
   }
   if (type === "hostPath") {
-    source.skip("type");
-    return { kind: "host", id: source.text("path") ?? "", readOnly: false };
+    const kind = /Socket|Device/.test(source.text("type") ?? "") ? "device" : "host";
+    return { kind, id: source.text("path") ?? "", readOnly: false };
   }
   if (type === "emptyDir") {
     source.skip("medium", "sizeLimit");

@@ -65,9 +65,11 @@ function importJobs(
   options: ComposeOptions,
   find: (services: Services, daemons: readonly string[]) => Found,
 ): Imported {
-  const { directory, readVariables = () => undefined, timeZone, version } = options;
+  const { directory, timeZone, version } = options;
+  const given: Record<string, string> = {};
+  const readVariables = withInterpolation(options, given);
   const fromFile = readVariables(".env");
-  const given = { ...fromFile, ...options.variables };
+  Object.assign(given, fromFile, options.variables);
   const { file: named } = interpolate(compose, given, fromFile !== undefined);
   const name = given.COMPOSE_PROJECT_NAME ?? projectName(named, directory);
   const variables = { ...(name && { COMPOSE_PROJECT_NAME: name }), ...given };
@@ -92,6 +94,18 @@ function importJobs(
   ];
   const zone = source.zone.timeZone;
   return { entries: finish(drafts, options), timeZone: admitTimeZone(zone).ok ? zone : "UTC" };
+}
+
+/** Compose replaces variables in a file of variables too, also those of its earlier lines. */
+function withInterpolation(options: ComposeOptions, known: Record<string, string>): ReadVariables {
+  return (path) => {
+    const found = options.readVariables?.(path);
+    if (found === undefined) return undefined;
+    const own: Record<string, string> = {};
+    for (const [name, value] of Object.entries(found))
+      own[name] = String(interpolate(value, { ...own, ...known, ...options.variables }, true).file);
+    return own;
+  };
 }
 
 function servicesOf(compose: unknown): Services {

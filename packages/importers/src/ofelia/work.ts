@@ -4,7 +4,7 @@ import { hideSecrets, isPathWithin } from "@mesh/input";
 import { type Obstacle, userOf, userWithIds, type Work } from "../model/draft.ts";
 import { type ImportOptions, placementOf, UNRESERVED } from "../model/entry.ts";
 import { isSystemPath } from "../model/paths.ts";
-import { anyOf, dataPaths, OPTIONS, program } from "../shell/programs.ts";
+import { anyOf, dataPaths, OPTIONS, program, usesLocalServer } from "../shell/programs.ts";
 import { commandText, quoteWord } from "../shell/words.ts";
 import { takeEngineNetwork, takeService, takeVariables } from "./compose-service.ts";
 import { flagOf, jsonOr, type Service, textOf, wordsOf } from "./compose-values.ts";
@@ -25,10 +25,16 @@ export function containerWork(job: OfeliaJob, context: WorkContext): Work | unde
   const { take, placement } = context;
   const base = baseOf(job, context);
   if (base === undefined) return undefined;
-  const [command, directory] = [wordsOf(take("command")), take("dir") ?? take("working-dir")];
+  if (startsContainer(job)) {
+    const ignored = ["command", "environment", "user"].filter((label) => take(label));
+    for (const label of ignored)
+      context.draft.notes.push(`Ofelia ignored its ${label}, as it started a container`);
+  }
+  const own = (label: string) => (startsContainer(job) ? undefined : take(label));
+  const [command, directory] = [wordsOf(own("command")), take("dir") ?? take("working-dir")];
   const environment = {
     ...base.template.environment,
-    ...takeVariables(jsonOr(take("environment")), context),
+    ...takeVariables(jsonOr(own("environment")), context),
   };
   const template = {
     ...base.template,
@@ -41,6 +47,10 @@ export function containerWork(job: OfeliaJob, context: WorkContext): Work | unde
   if (job.type !== "job-run" && job.type !== "job-service-run") checkSharing(work, context);
   return { ...work, user: accountOf(work, job, context) };
 }
+
+/** Ofelia starts an existing container as it was created. */
+const startsContainer = ({ type, labels }: OfeliaJob): boolean =>
+  type === "job-run" && !labels.has("image");
 
 function baseOf(job: OfeliaJob, context: WorkContext): Work | undefined {
   const { type, labels, holder } = job;
@@ -122,26 +132,22 @@ function commandLine(entrypoint: unknown, args: unknown): Partial<JobTemplate> {
   };
 }
 
-/** Commands that reach a server or a process of their own container, or Docker itself. */
+/** Commands that reach a process of their own container, or Docker itself. */
 const USES_CONTAINER = anyOf(
-  String.raw`\b(?:localhost|127\.0\.0\.1)\b`,
   program("kill|pkill|killall|pgrep|supervisorctl|apachectl|apache2ctl|caddy|docker|s6-svc"),
   program(`nginx${OPTIONS}-s`),
-  `${program(
-    "psql|pg_dump|pg_dumpall|vacuumdb|reindexdb|mysql\\w*|mariadb[\\w-]*|mongo\\w*|\\w+-cli|influx",
-  )}(?![^;&|]*(?:\\s-h|\\s--host|://))`,
 );
 
 /** Leaves out a job that used what only its running container has. */
 function checkSharing({ template, mounts = [] }: Work, { needsDocker }: WorkContext): void {
-  const { command = [], volumeClaims = [] } = template;
+  const { command = [], volumeClaims = [], environment = {} } = template;
   const text = hideSecrets(commandText(command)).text;
   const obstacles: Obstacle[] = dataPaths(text)
     .filter((path) => ![...mounts, ...volumeClaims].some((one) => isPathWithin(path, one.target)))
     .map((path) => {
       return { message: `${path} is no mount, so a new container lacks its data`, accept: path };
     });
-  if (USES_CONTAINER.test(text)) {
+  if (USES_CONTAINER.test(text) || usesLocalServer(text, environment)) {
     const message =
       "it talks to a server in its container, or to Docker, and a new one has neither";
     obstacles.push({ message, accept: "localhost" });
@@ -153,9 +159,10 @@ function checkSharing({ template, mounts = [] }: Work, { needsDocker }: WorkCont
 function accountOf(work: Work, job: OfeliaJob, context: WorkContext): Work["user"] {
   const { take, draft, runAs, services, daemons } = context;
   const label = job.type === "job-local" ? undefined : take("user");
-  const isStarted = job.type === "job-run" && !job.labels.has("image");
+  const isStarted = startsContainer(job);
   const named = (isStarted ? work.user : label && userOf(label)) || userWithIds(runAs);
-  const hasMounts = (work.mounts ?? []).length > 0;
+  const lacksVolume = draft.faults.some(({ options = [] }) => options[0]?.startsWith("--volume"));
+  const hasMounts = lacksVolume || (work.mounts ?? []).length > 0;
   const hasClaims = work.template.volumeClaims !== undefined;
   if (hasClaims || (named === undefined && !hasMounts)) {
     draft.notes.push("it runs as the node's unprivileged user for Jobs; --run-as names another");

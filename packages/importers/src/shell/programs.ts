@@ -129,5 +129,25 @@ export function dataPaths(command: string): readonly string[] {
     if (programs.includes(path) || (path === "/" && !/^[\s"'*]?$/.test(next))) return [];
     return normalizePath(/[$*?[{`]/.test(next) ? path.replace(/[^/]*$/, "") : path);
   });
+  const [, directory = ""] = /\bcd\s+["']?(\/[^\s"';&|]*)/.exec(text) ?? [];
+  const above = directory && text.match(/(?<=[\s="'])\.\.(?:\/[\w./-]*)?(?![\w.])/g);
+  for (const path of above || []) paths.push(normalizePath(`${directory}/${path}`));
   return [...new Set(paths)].filter((path) => !EVERYWHERE.test(path));
+}
+
+const DATABASE_CLIENTS =
+  "psql|pg_dump|pg_dumpall|vacuumdb|reindexdb|mysql\\w*|mariadb[\\w-]*|mongo\\w*|" +
+  "(?:redis|valkey)-cli|influx";
+const LOCAL_SERVER = anyOf(
+  String.raw`\b(?:localhost|127\.0\.0\.1)\b`,
+  `${program(DATABASE_CLIENTS)}(?![^;&|]*(?:\\s-h|\\s--host|://))`,
+);
+
+/** Whether a command talks to a server beside it. In a pipe, a failure to connect goes unseen. */
+export function usesLocalServer(command: string, variables: object): boolean {
+  const names = Object.entries(variables).flatMap(([name, value]) =>
+    /^(?:PGHOST|MYSQL_HOST)$/.test(name) && !/^(?:\/|localhost|127\.)/.test(value) ? name : [],
+  );
+  const hasHost = names.length > 0 || /\b(?:PGHOST|MYSQL_HOST)=/.test(command);
+  return hasHost ? /\b(?:localhost|127\.0\.0\.1)\b/.test(command) : LOCAL_SERVER.test(command);
 }
