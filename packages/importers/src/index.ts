@@ -1,4 +1,3 @@
-export { hideSecrets, isPathWithin } from "@mesh/input";
 export { CRON_PROGRAMS, type CronProgram } from "./crontab/cron-programs.ts";
 export { importCrontab } from "./crontab/import.ts";
 export { isUserName } from "./crontab/user-column.ts";

@@ -22,26 +22,23 @@ export function withStoredNames(
   isSet: IsSet,
 ): { readonly manifests: readonly CronJobManifest[]; readonly notes: readonly string[] } {
   const imported = given.filter(({ name }) => unnumbered(name) !== undefined);
-  const free = new Set(stored.map(describe));
-  const pairs = new Map<CronJobManifest, Described>();
-  const wanted = new Map(imported.map((one) => [one, describe(one)]));
-  const pair = (isMatch: (own: Described, other: Described) => boolean): void => {
+  const free = new Set(stored.map(identify));
+  const pairs = new Map<CronJobManifest, Identified>();
+  const wanted = new Map(imported.map((one) => [one, identify(one)]));
+  const pair = (isMatch: Match): void => {
     for (const [manifest, own] of wanted) {
-      const other = pairs.has(manifest) ? undefined : [...free].find((one) => isMatch(own, one));
-      if (other === undefined) continue;
-      pairs.set(manifest, other);
-      free.delete(other);
+      for (const other of free) {
+        if (pairs.has(manifest)) break;
+        if (isMatch(own, other) && free.delete(other)) pairs.set(manifest, other);
+      }
     }
   };
-  // A CronJob that the user has written, or is not known to be imported, keeps its name.
-  pair((own, other) => own.name === other.name && (!own.line || own.time === other.time));
-  pair((own, other) => own.time === other.time && other.family !== "" && isSameWork(own, other));
-  pair((own, other) => own.time === other.time && isEarlierImport(own, other));
+  UNMOVED.forEach(pair);
   // With new lines and no known one, this is another crontab, and not an edit of a stored one.
-  const isNew = (own: Described) => ![...free].some((other) => isSameWork(own, other));
+  const isNew = (own: Identified) => ![...free].some((other) => isSameWork(own, other));
   const isAnother = pairs.size === 0 && [...wanted.values()].some((own) => own.line && isNew(own));
-  pair((own, other) => !isAnother && own.name === other.name);
-  pair((own, other) => !(isAnother && own.line) && isSameWork(own, other));
+  for (const isMatch of MOVED)
+    pair((own, other) => !(isAnother && own.line) && isMatch(own, other));
 
   const taken = new Set([...stored, ...given].map(({ name }) => name));
   const storedNames = new Set(stored.map(({ name }) => name));
@@ -68,7 +65,22 @@ export function withStoredNames(
   return { manifests, notes };
 }
 
-interface Described extends Scheduled {
+type Match = (own: Identified, other: Identified) => boolean;
+
+/** When a manifest is a stored CronJob whose time is unchanged, the most certain first. */
+const UNMOVED: readonly Match[] = [
+  // Only the lines of a crontab are numbered, so a name settles it for any other CronJob.
+  (own, other) => own.name === other.name && (!own.line || own.time === other.time),
+  // A line gets another number when the time of a line with the same work is edited.
+  (own, other) => own.time === other.time && other.family !== "" && isSameWork(own, other),
+  (own, other) => own.time === other.time && isEarlierImport(own, other),
+];
+
+/** When it is one whose time was edited. */
+const MOVED: readonly Match[] = [(own, other) => own.name === other.name, isSameWork];
+
+/** A CronJob with what identifies its work. */
+interface Identified extends Scheduled {
   /** The name that an import gave it, without its number. Empty if no current import did. */
   readonly family: string;
   readonly time: string;
@@ -77,7 +89,7 @@ interface Described extends Scheduled {
   readonly line: ReturnType<typeof identityOf> | undefined;
 }
 
-function describe(cronJob: Scheduled): Described {
+function identify(cronJob: Scheduled): Identified {
   const { name, schedule, everySeconds, monthlyPosition, jobTemplate } = cronJob;
   return {
     ...cronJob,
@@ -88,26 +100,30 @@ function describe(cronJob: Scheduled): Described {
   };
 }
 
-function isSameWork(own: Described, other: Described): boolean {
+function isSameWork(own: Identified, other: Identified): boolean {
   if (other.family === "") return isEarlierImport(own, other);
   const isImported = own.line !== undefined || unnumbered(other.name) !== other.family;
   return own.family === other.family && isImported;
 }
 
 /** Whether `other` is the same work, from an import that knew less, such as its user or machine. */
-function isEarlierImport(own: Described, other: Described): boolean {
+function isEarlierImport(own: Identified, other: Identified): boolean {
   if (other.nodes !== own.nodes && other.nodes !== "") return false;
   const { line } = own;
   if (line === undefined) return other.family === "" && isSameOfeliaJob(own, other);
   if (other.line?.command !== line.command) return false;
-  return other.line.facts.every((fact) => line.facts.includes(fact));
+  const { facts } = other.line;
+  // A variable that a current import lacks makes it another line, unless an option supplies it.
+  const added = other.family === "" ? [] : line.facts.filter((fact) => !facts.includes(fact));
+  const isSupplied = added.every((fact) => /^(?:LOGNAME=|HOME=|image )/.test(fact));
+  return isSupplied && facts.every((fact) => line.facts.includes(fact));
 }
 
 /** Release 0.5.0 named an Ofelia job without its project, which only its networks show. */
-function isSameOfeliaJob(own: Described, other: Described): boolean {
+function isSameOfeliaJob(own: Identified, other: Identified): boolean {
   const { name, jobTemplate: earlier } = other;
   const { placement, networks, command = [], entrypoint = [], image } = own.jobTemplate;
-  const isOfeliaJob = ({ line, missed, jobTemplate }: Described): boolean =>
+  const isOfeliaJob = ({ line, missed, jobTemplate }: Identified): boolean =>
     !line && missed === "None" && !!jobTemplate.resources?.limits && !!jobTemplate.placement;
   if (!isOfeliaJob(own) || !isOfeliaJob(other)) return false;
   const machine = machineOf(earlier.placement).slice(0, 16).replace(/-$/, "");
@@ -122,13 +138,13 @@ function isSameOfeliaJob(own: Described, other: Described): boolean {
 }
 
 /** Whether a new line looks like an edit of a stored one: the same command, or program and time. */
-function mayReplace(own: Described, other: Described): boolean {
+function mayReplace(own: Identified, other: Identified): boolean {
   if (own.line === undefined || other.line === undefined || own.nodes !== other.nodes) return false;
   if (own.time !== other.time) return own.family === other.family;
   return nameOfCommand(own.line.command) === nameOfCommand(other.line.command);
 }
 
-function notesOfPair(own: Described, other: Described): readonly string[] {
+function notesOfPair(own: Identified, other: Identified): readonly string[] {
   const name = `cronjob/${other.name}`;
   const isMoved = own.line !== undefined && own.time !== other.time;
   const moved = `${name} moves from ${other.time} to ${own.time}; to keep both, import them together`;
@@ -139,7 +155,7 @@ function notesOfPair(own: Described, other: Described): readonly string[] {
 }
 
 /** The manifest under the stored name. It keeps a stored secret until the new one is set. */
-function asStored(manifest: CronJobManifest, stored: Described, isSet: IsSet): CronJobManifest {
+function asStored(manifest: CronJobManifest, stored: Identified, isSet: IsSet): CronJobManifest {
   const { secrets: known = [] } = stored.jobTemplate;
   const secrets = manifest.jobTemplate.secrets?.map((secret) => {
     const earlier = known.find(({ env, key }) => env && env === secret.env && key === env);

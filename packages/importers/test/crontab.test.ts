@@ -61,8 +61,8 @@ describe("the user column", () => {
   });
 
   it.each([
-    ["shop /srv/bin/tidy", undefined, "--system"],
-    ["shop /srv/tidy", undefined, "--system"],
+    ["shop /srv/bin/tidy", undefined, "<--system|--no-system>"],
+    ["shop /srv/tidy", undefined, "<--system|--no-system>"],
     ["shop /srv/tidy", false, "converted"],
     ["shop /srv/tidy", true, "converted"],
     ["/srv/tidy all", true, "--no-system"],

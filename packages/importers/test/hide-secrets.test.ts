@@ -1,5 +1,5 @@
+import { hideSecrets, isSecretVariable } from "@mesh/input";
 import { describe, expect, it } from "vitest";
-import { hideSecrets } from "../src/index.ts";
 
 describe("a secret in a command", () => {
   it.each([
@@ -23,4 +23,22 @@ describe("a secret in a command", () => {
   ])("is not seen in: %s", (command) => {
     expect(hideSecrets(command)).toEqual({ text: command, names: [] });
   });
+});
+
+it.each([
+  ["mysql -P3307 -ps3cret", "mysql -P3307 -p***"],
+  ["psql postgres://joe:p@ss99@db/shop", "psql postgres://joe:***@db/shop"],
+  [String.raw`curl x.org/?token=s3cret\&a=b`, String.raw`curl x.org/?token=***\&a=b`],
+])("%s loses only its password", (command, shown) => {
+  expect(hideSecrets(command).text).toBe(shown);
+});
+
+it.each([
+  ["DB_PASSWORD", "$ecret99", true],
+  ["DB_PASSWORD", "$2y$10$abc", true],
+  ["AWS_SECRET_ACCESS_KEY", `/k3mdeng/${"A".repeat(31)}`, true],
+  ["DB_PASSWORD", "$OTHER", false],
+  ["SSH_KEY", "/home/joe/.ssh/id", false],
+])("the variable %s=%s is a secret: %s", (name, value, isSecret) => {
+  expect(isSecretVariable(name, value)).toBe(isSecret);
 });

@@ -24,6 +24,15 @@ const PLAIN_USES: readonly ((password: string) => string)[] = [
   (password) => `show -H "Authorization: Bearer ${password}" "a b"`,
   (password) => `show -H 'X-Api-Key: ${password}' 'a b'`,
   (password) => `show 'https://a.example/?token=${password}&b=1' "c"`,
+  (password) => `show -d '{"user":"a","password":"${password}","job":"x"}'`,
+  (password) => `show -d "{\\"token\\": \\"${password}\\", \\"job\\": 1}"`,
+  (password) => `show https://api.telegram.org/bot${password}/sendMessage`,
+  (password) => `show -o username=joe,password=${password},uid=1000,ro`,
+  (password) => `show mysqldump -P3306 -uroot -p${password} shop`,
+  (password) => `show "https://a.example/?b=1" --data "password=${password}&a=b"`,
+  (password) => `show curl --proxy-user b:${password} x`,
+  (password) => `show sqlplus -s scott/${password}@orcl`,
+  (password) => `echo ${password} | show "$(cat)" --password-stdin`,
   (password) => `show postgres://joe:${password}@db/shop`,
   (password) => `sh -c 'echo mysql -p"${password}" shop'`,
   (password) => `sh -c "echo mysql -p'${password}' shop"`,
@@ -64,6 +73,6 @@ it("a command's passwords become secrets, and its programs get the same argument
       const values = secrets.map(({ env }, index) => [env, all[index]?.password]);
       expect(run(command[2] ?? "", Object.fromEntries(values))).toBe(run(line));
     }),
-    { numRuns: 150 },
+    { numRuns: 300 },
   );
 });

@@ -1,7 +1,7 @@
 import type { JobTemplate } from "@mesh/declaration";
+import type { Path } from "@mesh/input";
 import type { Reporter } from "./reporter.ts";
 
-type Path = readonly (string | number)[];
 type FailurePolicy = NonNullable<JobTemplate["failurePolicy"]>;
 type FailureRule = FailurePolicy["rules"][number];
 

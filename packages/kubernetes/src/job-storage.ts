@@ -1,8 +1,7 @@
 import type { JobTemplate } from "@mesh/declaration";
+import type { Path } from "@mesh/input";
 import { checkMounts, noteClaim, type Storage } from "./mounts.ts";
 import type { Reporter } from "./reporter.ts";
-
-type Path = readonly (string | number)[];
 
 /** The volume of a Job's secret files, and its directory in the container. */
 export const SECRETS = { name: "secrets", mountPath: "/run/secrets" } as const;

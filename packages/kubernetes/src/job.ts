@@ -4,6 +4,7 @@ import {
   type JobTemplate,
   parseImageReference,
 } from "@mesh/declaration";
+import type { Path } from "@mesh/input";
 import { backoffLimitOf, withDefaultRequests } from "@mesh/jobs/internal";
 import { failurePolicy, ignoresFailures } from "./failure-policy.ts";
 import { jobStorage, SECRETS } from "./job-storage.ts";
@@ -21,8 +22,6 @@ import { checkDelays } from "./retry-delays.ts";
 import { commandLineWith, jobNameVariable, type UnavailableVariable } from "./run-variables.ts";
 import { checkSecrets, secretVariables } from "./secrets.ts";
 
-type Path = readonly (string | number)[];
-
 /** The Job that a template belongs to. */
 interface Owner {
   readonly name: string;
@@ -32,7 +31,7 @@ interface Owner {
 }
 
 /** The label that Mesh's agents set on their nodes. */
-const ENGINE_LABEL = "mesh/engine";
+export const ENGINE_LABEL = "mesh/engine";
 
 /** A `batch/v1` Job. */
 export function jobObject(

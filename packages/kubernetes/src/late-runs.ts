@@ -1,10 +1,10 @@
 // Kubernetes has one setting, the starting deadline, both for runs that were missed and for runs
 // that are due during another. Of several late runs, it starts only the latest.
+
 import type { CronJobManifest } from "@mesh/declaration";
+import type { Path } from "@mesh/input";
 import type { Reporter } from "./reporter.ts";
 import { findUse } from "./run-variables.ts";
-
-type Path = readonly (string | number)[];
 
 /** The fields of a CronJob that decide whether a late run starts. */
 interface LateRuns {

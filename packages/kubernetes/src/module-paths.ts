@@ -1,10 +1,10 @@
 // A host creates a module's directories and files with their modes. Kubernetes has only what a
 // container mounts.
+
 import type { DirectoryResource, FileResource, ModuleManifest, Volume } from "@mesh/declaration";
+import type { Path } from "@mesh/input";
 import { isInDirectory, modeOf } from "./module-storage.ts";
 import type { Reporter } from "./reporter.ts";
-
-type Path = readonly (string | number)[];
 
 /** Reports the directories, files and modes that a host creates and Kubernetes does not. */
 export function checkModulePaths(reporter: Reporter, { resources }: ModuleManifest): void {

@@ -1,9 +1,8 @@
 import type { ContainerResource, ModuleManifest, Volume } from "@mesh/declaration";
+import type { Path } from "@mesh/input";
 import { checkMounts, noteClaim, type Storage } from "./mounts.ts";
 import { checkSubdomain } from "./names.ts";
 import type { Reporter } from "./reporter.ts";
-
-type Path = readonly (string | number)[];
 
 /** The name of the volume for the module's ConfigMap. */
 const FILES_VOLUME = "files";

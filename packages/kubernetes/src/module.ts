@@ -6,6 +6,7 @@ import {
   type ModuleManifest,
   renderDeclaration,
 } from "@mesh/declaration";
+import type { Path } from "@mesh/input";
 import { utf8Length } from "@mesh/input";
 import { skippingRuns } from "./late-runs.ts";
 import { checkModulePaths } from "./module-paths.ts";
@@ -16,8 +17,6 @@ import type { Reporter } from "./reporter.ts";
 import { commandLineWith, jobNameVariable } from "./run-variables.ts";
 import { cronText } from "./schedule.ts";
 import { checkSecrets, secretVariables } from "./secrets.ts";
-
-type Path = readonly (string | number)[];
 
 /** What must be known about the cluster to export a module. */
 export interface ModuleOptions {

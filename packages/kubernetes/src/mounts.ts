@@ -1,6 +1,5 @@
+import type { Path } from "@mesh/input";
 import type { Reporter } from "./reporter.ts";
-
-type Path = readonly (string | number)[];
 
 /** A mount in a container. If several mounts use the same volume, only the first one has it. */
 export interface Storage {

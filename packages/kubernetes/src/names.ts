@@ -1,6 +1,5 @@
+import type { Path } from "@mesh/input";
 import type { Reporter } from "./reporter.ts";
-
-type Path = readonly (string | number)[];
 
 /** Checks the name of an object that a pod refers to, such as a Secret. */
 export function checkSubdomain(reporter: Reporter, path: Path, name: string, what: string): void {

@@ -1,4 +1,5 @@
 import type { Diagnostic } from "@mesh/declaration";
+import type { Path } from "@mesh/input";
 import { pointerTo } from "@mesh/input";
 
 /** A difference between Mesh and Kubernetes. The meaning of a code does not change. */
@@ -26,8 +27,6 @@ export type KubernetesCode =
   | "kubernetes.schedule"
   | "kubernetes.secret"
   | "kubernetes.volume";
-
-type Path = readonly (string | number)[];
 
 interface Words {
   readonly message: string;

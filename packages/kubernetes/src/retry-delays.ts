@@ -1,11 +1,10 @@
 import type { JobTemplate } from "@mesh/declaration";
+import type { Path } from "@mesh/input";
 import { backoffLimitOf, retryDelaySeconds } from "@mesh/jobs/internal";
 import type { Reporter } from "./reporter.ts";
 
-type Path = readonly (string | number)[];
-
 /** The delays of Kubernetes, which a Job cannot change. */
-const KUBERNETES: JobTemplate["backoff"] = {
+export const KUBERNETES_BACKOFF: JobTemplate["backoff"] = {
   kind: "Exponential",
   delaySeconds: 10,
   factor: 2,
@@ -18,7 +17,7 @@ export function checkDelays(reporter: Reporter, path: Path, template: JobTemplat
   const { backoff } = template;
   const retries = backoffLimitOf(template);
   if (retries === 0) return;
-  const [here, there] = [totalSeconds(backoff, retries), totalSeconds(KUBERNETES, retries)];
+  const [here, there] = [totalSeconds(backoff, retries), totalSeconds(KUBERNETES_BACKOFF, retries)];
   const place = [...path, backoff === undefined ? "backoffLimit" : "backoff"];
   if (here <= there) {
     reporter.warn("kubernetes.delay", place, {
@@ -46,7 +45,7 @@ function totalSeconds(backoff: JobTemplate["backoff"], retries: number): number 
 function retriesLasting(seconds: number): number | undefined {
   let total = 0;
   for (let failures = 1; failures <= MAX_BACKOFF_LIMIT; failures += 1) {
-    total += delayAfter(KUBERNETES, failures);
+    total += delayAfter(KUBERNETES_BACKOFF, failures);
     if (total >= seconds) return failures;
   }
   return undefined;

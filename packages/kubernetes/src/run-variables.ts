@@ -1,11 +1,11 @@
 // Kubernetes cannot set every `MESH_` variable of a run. Whether the work needs one is judged by
 // the manifest's text, since an export cannot look into the image.
+
 import type { JobTemplate } from "@mesh/declaration";
+import type { Path } from "@mesh/input";
 import { type EnvironmentEntry, fieldVariable } from "./pod.ts";
 import type { Reporter } from "./reporter.ts";
 import { type CommandLine, withScheduledTime } from "./scheduled-time.ts";
-
-type Path = readonly (string | number)[];
 
 /** A variable that Mesh sets for some runs, and that no field of a pod has. */
 export type UnavailableVariable = keyof typeof HELP;

@@ -1,8 +1,7 @@
 import { admitSchedule, type CronExpression, formatCron, parseCron } from "@mesh/cron";
 import type { CronJobManifest } from "@mesh/declaration";
+import type { Path } from "@mesh/input";
 import type { Reporter } from "./reporter.ts";
-
-type Path = readonly (string | number)[];
 
 /** The expression, after reporting each timing field that Kubernetes does not have. */
 export function scheduleOf(reporter: Reporter, manifest: CronJobManifest): string {

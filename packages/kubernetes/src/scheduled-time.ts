@@ -43,9 +43,9 @@ export function withScheduledTime(
 }
 
 /** The index of the script, if the words from `start` on are `sh -c SCRIPT` or a variant of it. */
-function scriptIndex(words: readonly string[], start: number): number | undefined {
+export function scriptIndex(words: readonly string[], start: number): number | undefined {
   const shell = /(^|\/)(env|busybox)$/.test(words[start] ?? "") ? start + 1 : start;
-  if (!/(^|\/)(a|ba|da)?sh$/.test(words[shell] ?? "")) return undefined;
+  if (!/(^|\/)(a|ba|da|k|z)?sh$/.test(words[shell] ?? "")) return undefined;
   let hasScript = false;
   for (let index = shell + 1; index < words.length; index += 1) {
     const word = words[index] ?? "";

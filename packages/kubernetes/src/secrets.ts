@@ -1,9 +1,9 @@
 import type { JobTemplate } from "@mesh/declaration";
+import type { Path } from "@mesh/input";
 import { checkSubdomain } from "./names.ts";
 import type { Work } from "./pod.ts";
 import type { Reporter } from "./reporter.ts";
 
-type Path = readonly (string | number)[];
 type WithSecrets = Pick<JobTemplate, "secrets">;
 
 /** The variables that a pod reads from Secrets. */
@@ -18,9 +18,11 @@ export function checkSecrets(reporter: Reporter, path: Path, { secrets = [] }: W
   secrets.forEach(({ name, key = "value" }, index) => {
     const place = [...path, "secrets", index];
     checkSubdomain(reporter, [...place, "name"], name, "a Secret");
+    const keys = secrets.flatMap((one) => (one.name === name ? (one.key ?? "value") : []));
+    const files = [...new Set(keys)].map((one) => `--from-file=${one}=<file>`);
     reporter.warn("kubernetes.secret", place, {
       message: `a Secret ${name} with the key ${key} must exist in the namespace`,
-      help: `kubectl create secret generic ${name} --from-file=${key}=<file>`,
+      help: `kubectl create secret generic ${name} ${files.join(" ")}`,
     });
   });
 }

@@ -4,10 +4,10 @@ import {
   type CronProgram,
   type HostMount,
   type ImportOptions,
-  isPathWithin,
   isUserName,
   type RunAs,
 } from "@mesh/importers";
+import { isPathWithin } from "@mesh/input";
 import { badInput } from "../errors/command-error.ts";
 import { parseZone } from "../input/instants.ts";
 import { parseConstraint } from "../input/options.ts";
@@ -35,6 +35,7 @@ export interface ImportFlags extends ReportOptions {
 
 export function parseImportOptions(flags: ImportFlags, surroundings: Surroundings): ImportOptions {
   const { image, on, tz, runAs, env, volume, entrypoint, accept } = flags;
+  if (accept?.includes("")) throw badInput("usage.pair", "--accept needs a value");
   return {
     image,
     placement: on?.map(parseConstraint),
@@ -108,4 +109,15 @@ function outerFolders(folders: readonly HostMount[]): readonly HostMount[] {
     const message = `--folder: ${inner.path} is part of ${outer.path}, and mounts cannot be nested`;
     throw badInput("usage.volume", message, "name only the outer one, or folders side by side");
   });
+}
+
+/** Refuses a volume or an image that the source does not mention, as after a typing error. */
+export function checkMentioned({ volumes, entrypoints }: ImportOptions, source: string): void {
+  for (const [option, given = {}] of Object.entries({ volume: volumes, entrypoint: entrypoints })) {
+    // The name of a volume can begin with its kind or its Job, and a path can hold a variable.
+    const name = Object.keys(given).find((one) => !source.includes(posix.basename(one)));
+    if (name === undefined) continue;
+    const help = "use a name that the import prints without this option";
+    throw badInput("usage.pair", `--${option}: the source has no ${name}`, help);
+  }
 }

@@ -14,7 +14,12 @@ export function readYaml(text: string, file: string): readonly unknown[] {
     if (space !== undefined) throw badInput("import.yaml", space.message, space.help);
     const [error] = document.errors;
     try {
-      if (error === undefined) return document.toJS({ maxAliasCount: 100 });
+      if (error === undefined) {
+        const value: unknown = document.toJS({ maxAliasCount: 100 });
+        // This throws for an alias inside its own anchor, which no importer could walk.
+        JSON.stringify(value);
+        return value;
+      }
     } catch (cause) {
       throw noYaml(file, cause as Error);
     }

@@ -1,28 +1,17 @@
-import { existsSync } from "node:fs";
-import { mkdir, open, rm } from "node:fs/promises";
-import { join, resolve } from "node:path";
 import type { Manifest } from "@mesh/declaration";
 import { formatManifestYaml } from "@mesh/declaration/yaml";
-import {
-  type Entry,
-  type Fault,
-  hasMoved,
-  hideSecrets,
-  type NextStart,
-  nextStarts,
-} from "@mesh/importers";
-import { formatDiagnostic } from "@mesh/input";
-import { badInput, CommandError, cannot } from "../errors/command-error.ts";
+import { type Entry, type Fault, hasMoved, type NextStart, nextStarts } from "@mesh/importers";
+import { formatDiagnostic, hideSecrets } from "@mesh/input";
+import { badInput, CommandError } from "../errors/command-error.ts";
 import { parseCount } from "../input/instants.ts";
-import { manifestName } from "../input/manifest-files.ts";
 import { nameOfGiven } from "../input/text-files.ts";
 import { type Paint, printable } from "../output/paint.ts";
 import { type Column, tableLines } from "../output/table.ts";
 import { type Clockface, localText } from "../output/times.ts";
 import type { Context } from "../runtime/command-context.ts";
 import { show } from "../runtime/command-context.ts";
-import type { Surroundings } from "../runtime/surroundings.ts";
 import { offerLines } from "./offer-lines.ts";
+import { writeManifests } from "./write-files.ts";
 
 /** The output options of an import. */
 export interface ReportOptions {
@@ -217,39 +206,3 @@ function oneLine(text: string): string {
 }
 
 const UNSAFE = /[\p{Cc}\p{Cf}\p{Surrogate}\u2028\u2029\ufffe\uffff]/gu;
-
-/**
- * Writes each manifest into a file of its own, named after it, and returns a line for each. Writes
- * none if one of the files is there already: it may hold changes that somebody made by hand.
- */
-async function writeManifests(
-  manifests: readonly { readonly manifest: Manifest; readonly text: string }[],
-  folder: string,
-  surroundings: Surroundings,
-): Promise<readonly string[]> {
-  const files = manifests.map(({ manifest, text }) => {
-    const [, name = ""] = manifestName(manifest).split("/");
-    return { manifest, text, path: join(folder, `${name}.yaml`) };
-  });
-  const place = (path: string): string => resolve(surroundings.workingDirectory, path);
-  const there = files.filter(({ path }) => existsSync(place(path)));
-  if (there.length > 0) {
-    const names = there.map(({ path }) => path).join(", ");
-    throw badInput("import.exists", `${names} exists; nothing was written`, "use another folder");
-  }
-  const made: string[] = [];
-  try {
-    await mkdir(place(folder), { recursive: true });
-    for (const { path, text } of files) {
-      const file = await open(place(path), "wx");
-      made.push(place(path));
-      await file.writeFile(text).finally(() => file.close());
-    }
-  } catch (error) {
-    // A partial set of files would block the next attempt.
-    for (const path of made) await rm(path, { force: true });
-    const message = `nothing was written to ${folder}: ${(error as Error).message}`;
-    throw cannot("import.write", message, "free disk space or use another folder");
-  }
-  return files.map(({ path, manifest }) => `${path}: ${manifestName(manifest)}`);
-}

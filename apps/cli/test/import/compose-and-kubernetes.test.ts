@@ -79,7 +79,7 @@ describe("mesh import compose", () => {
 
   it("names the labels of Ofelia itself, which it does not import", async () => {
     const { err } = await mesh(["import", "compose", join(cases, "ofelia-compose.yaml")]);
-    expect(err).toMatch(/to do: ofelia: ofelia.slack-webhook .*not imported/);
+    expect(err).toMatch(/to do: ofelia: not imported: ofelia.slack-webhook/);
   });
 
   it.each([

@@ -4,8 +4,9 @@
 import type { CronJobManifest } from "@mesh/declaration";
 import { isPathWithin } from "@mesh/input";
 import type { Draft } from "../model/draft.ts";
-import { type HostMount, NEVER_LATE } from "../model/entry.ts";
+import type { HostMount } from "../model/entry.ts";
 import { folderOf, isSystemPath, normalizePath } from "../model/paths.ts";
+import { NEVER_LATE } from "../model/templates.ts";
 import { anyOf, program } from "../shell/programs.ts";
 import { withSettings } from "./image-checks.ts";
 

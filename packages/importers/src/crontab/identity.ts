@@ -2,8 +2,8 @@
 // updates its CronJob. This is read from the manifest, so it also holds for a stored CronJob.
 import type { JobTemplate } from "@mesh/declaration";
 import { hideSecrets, isSecretVariable } from "@mesh/input";
-import { UNUSED_IMAGE } from "../model/entry.ts";
 import { importedName, repositoryOf } from "../model/names.ts";
+import { UNUSED_IMAGE } from "../model/templates.ts";
 import { withoutPasswords } from "../shell/passwords.ts";
 import { nameOfCommand } from "../shell/programs.ts";
 

@@ -3,14 +3,8 @@ import { hideSecrets, isPathWithin } from "@mesh/input";
 import type { Draft, Obstacle } from "../model/draft.ts";
 import type { HostMount } from "../model/entry.ts";
 import { folderOf, isSystemPath } from "../model/paths.ts";
-import {
-  anyOf,
-  dataPaths,
-  MAX_COMMAND,
-  OPTIONS,
-  program,
-  usesLocalServer,
-} from "../shell/programs.ts";
+import { dataPaths, usesLocalServer } from "../shell/needs.ts";
+import { anyOf, MAX_COMMAND, OPTIONS, program } from "../shell/programs.ts";
 import type { CronCommand } from "./process.ts";
 import { canSkip, needsHome, USES_NAME } from "./user-dependence.ts";
 
@@ -42,7 +36,7 @@ const RULES: readonly (Obstacle & {
 ];
 
 const HOST_PROGRAMS = anyOf(
-  program("at|batch|systemd-run|systemctl|service|screen|tmux|pkill|killall|reboot|shutdown"),
+  program("at|batch|systemd-run|systemctl|service|screen|tmux|reboot|shutdown"),
   program(`(?:docker|podman|docker-compose)${OPTIONS}(?:exec|run|restart|start|up|prune)`),
 );
 
@@ -83,7 +77,9 @@ export function checkInImage(line: CronCommand, context: ImageContext, draft: Dr
     if (context.folders.some(({ target }) => isPathWithin(path, target))) continue;
     const isFile =
       /[^/]\.[a-z]\w*$/i.test(path) || new RegExp(`>\\s*${escaped(path)}`).test(command);
-    const folder = isFile ? folderOf(path) : path;
+    // The host's whole /etc would replace the image's accounts and certificates.
+    const isSetting = path.startsWith("/etc/");
+    const folder = isSetting ? `${path}:ro` : isFile ? folderOf(path) : path;
     draft.leaveOut({
       message: `it would see the image's ${path}, not the host's, and lose what it writes there`,
       ...(isSystemPath(folder)

@@ -2,16 +2,9 @@ import { dialectStarts, type TimingLine } from "@mesh/cron/crontab";
 import type { Diagnostic, JobTemplate } from "@mesh/declaration";
 import { finish } from "../finish/entries.ts";
 import { createDraft, type Draft, type Obstacle, userWithIds, type Work } from "../model/draft.ts";
-import {
-  type Entry,
-  type HostMount,
-  type ImportOptions,
-  NEVER_LATE,
-  placementOf,
-  UNRESERVED,
-  UNUSED_IMAGE,
-} from "../model/entry.ts";
+import type { Entry, HostMount, ImportOptions } from "../model/entry.ts";
 import { numbered } from "../model/names.ts";
+import { NEVER_LATE, placementOf, UNRESERVED, UNUSED_IMAGE } from "../model/templates.ts";
 import { type CronProgram, checkAmbiguity, programOf, readLines } from "./cron-programs.ts";
 import { exclusionsOf } from "./flock.ts";
 import { nameOfLine } from "./identity.ts";
@@ -56,7 +49,7 @@ export function importCrontab(text: string, options: CrontabOptions): readonly E
     cron,
     users: [...new Set(lines.flatMap((line) => line.user ?? user ?? []))],
     mayHaveUsers: !isDecided && mayHaveUsers(lines.flatMap(({ command }) => command ?? [])),
-    exclusionOf: exclusionsOf(lines, { folders, isPinned: placement !== undefined }),
+    exclusionOf: exclusionsOf(all, { folders, isPinned: placement !== undefined }),
   };
   const source = text.split("\n").map((line) => line.trim());
   const drafts = all.map((line) => {
@@ -94,7 +87,7 @@ function convert(line: TimingLine, context: Context, draft: Draft): void {
     image: image ?? UNUSED_IMAGE,
     ...processOf(cronCommand),
     resources: UNRESERVED,
-    placement: placementOf(placement, hasImage ? "container" : "host"),
+    placement: placementOf(placement, hasImage ? "container" : "host", draft),
   };
   const name = nameOfLine(template);
   draft.work = { template, mounts: folders, user: accountOf(user, context, draft) };
@@ -131,8 +124,8 @@ function checkFields(line: TimingLine, context: Context, draft: Draft): boolean 
   if (context.mayHaveUsers) {
     draft.leaveOut({
       message: "the first word of its command can be a user or a program",
-      help: "use --no-system for a program, and for a user",
-      options: ["--system"],
+      help: "say whether each line names a user",
+      options: ["<--system|--no-system>"],
     });
   }
   if (context.cron === undefined) checkAmbiguity(line, draft);
@@ -182,10 +175,18 @@ function addNotes(
   );
 }
 
-/** Numbers the CronJobs with one identity by their times, so that their order does not matter. */
+/**
+ * Numbers the CronJobs with one identity by their work and then their times. So their order does
+ * not matter, and an edit of a time cannot give a line the secret of another.
+ */
 function numberTwins(drafts: readonly Draft[]): void {
   const timed = drafts.flatMap((draft) =>
-    draft.heads.map((head, index) => ({ draft, index, head, key: JSON.stringify(head) })),
+    draft.heads.map((head, index) => ({
+      draft,
+      index,
+      head,
+      key: JSON.stringify([draft.work?.template, head]),
+    })),
   );
   const counts = new Map<string, number>();
   for (const { draft, index, head } of timed.sort((a, b) => (a.key < b.key ? -1 : 1))) {

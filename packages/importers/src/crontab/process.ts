@@ -77,7 +77,7 @@ function inImage(line: CronCommand, zone: string | undefined): readonly string[]
 /** What `pam_env` gives to cron. `export -p` restores the Job's own variables, which win. */
 const MACHINE_VARIABLES = [
   String.raw`eval "$(sed -nE "s/#.*//; s/=[\"']/=/; s/[\"'] *$//; s/'/'\\\\''/g`,
-  String.raw`  s/^ *(export +)?([A-Za-z_][A-Za-z0-9_]*)=(.*)/export \2='\3'/p" \ `.trimEnd(),
+  String.raw`  s/^ *(export +)?([A-Za-z_][A-Za-z0-9_]*)=(.*)/export \2='\3'/p" ${"\\"}`,
   '  /etc/environment /etc/locale.conf /etc/default/locale 2>/dev/null; export -p)"',
 ];
 

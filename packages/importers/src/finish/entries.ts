@@ -1,5 +1,5 @@
 import { type JobTemplate, type Manifest, safeParseManifest } from "@mesh/declaration";
-import type { Draft } from "../model/draft.ts";
+import { type Draft, namespaceOption } from "../model/draft.ts";
 import type { Entry, ImportOptions } from "../model/entry.ts";
 import { withLauncher } from "./launcher.ts";
 import { createOffers } from "./offers.ts";
@@ -31,8 +31,10 @@ export function finish(drafts: readonly Draft[], options: ImportOptions): readon
     if (faults.length > 0) return leftOut;
     for (const [index, { name, key }] of added.entries()) {
       secretNames.set(`${key}=${values[index]}`, name);
-      const what = key.startsWith("SECRET_") ? `the password at $${key}` : `the value of ${key}`;
-      steps.push(`set ${what}: mesh secret set ${name} ${key}`);
+      const what = key.startsWith("SECRET_")
+        ? `the text that $${key} replaces`
+        : `the value of ${key}`;
+      steps.push(`set ${what}: mesh secret set ${name} ${key}${namespaceOption(draft)}`);
     }
     return { place, original, manifests, notes, steps, faults, offers, startsThere };
   });
@@ -40,8 +42,10 @@ export function finish(drafts: readonly Draft[], options: ImportOptions): readon
 
 function prepare(given: JobTemplate, draft: Draft, options: ImportOptions): Split {
   const settings = splitEnvironment(given);
-  const script = splitScript(withLauncher(settings.template, draft, options), draft);
-  return { ...script, variables: [...settings.variables, ...script.variables] };
+  const script = splitScript(settings.template, draft);
+  // A launcher turns words with a password into a script.
+  const words = splitScript(withLauncher(script.template, draft, options), draft);
+  return { ...words, variables: [settings, script, words].flatMap(({ variables }) => variables) };
 }
 
 /** Other programs allow names, images and paths that a manifest does not. */

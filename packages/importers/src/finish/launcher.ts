@@ -4,7 +4,8 @@ import type { JobTemplate } from "@mesh/declaration";
 import { findSecrets } from "@mesh/input";
 import type { Draft } from "../model/draft.ts";
 import type { ImportOptions } from "../model/entry.ts";
-import { isShell, quoteWord, scriptIndex, splitWords } from "../shell/words.ts";
+import { UNUSED_IMAGE } from "../model/templates.ts";
+import { isShell, ownScriptIndex, quoteWord, splitWords } from "../shell/words.ts";
 
 const hasReference = (text: string): boolean => text.includes("\0");
 
@@ -23,13 +24,19 @@ export function withLauncher(
     ...(draft.work?.preparation ?? []).map((step) => `${step} || exit`),
   ];
   const own = [...(entrypoint ?? []), ...command];
-  const script = scriptIndex(own);
+  const script = ownScriptIndex(entrypoint ?? [], command);
   const plainWords = own.filter((_, index) => index !== script).map(quoteWord);
   const isInline = own.some(hasReference) || findSecrets(plainWords.join(" ")).length > 0;
   if (steps.length === 0 && !isInline) return template;
 
-  const given = Object.hasOwn(entrypoints, image) ? entrypoints[image] : undefined;
-  const program = entrypoint ?? (given === undefined ? undefined : splitWords(given));
+  // On a host, the first word is the program.
+  const given =
+    image === UNUSED_IMAGE
+      ? ""
+      : Object.hasOwn(entrypoints, image)
+        ? entrypoints[image]
+        : undefined;
+  const program = entrypoint ?? (given === undefined ? undefined : wordsOfEntrypoint(given));
   const words = [...(program ?? []), ...command];
   // Arguments that begin with a shell show that the image's entrypoint, if any, runs them.
   if (words.length === 0 || (program === undefined && !isShell(command[0]))) {
@@ -37,7 +44,7 @@ export function withLauncher(
     draft.leaveOut({
       code: "import.entrypoint",
       message: `it needs a shell before ${what} of ${image}, which only the image knows`,
-      help: "give what docker image inspect shows",
+      help: "give that field of docker image inspect",
       options: [`--entrypoint '${image}=<program>'`],
     });
     return template;
@@ -55,4 +62,10 @@ export function withLauncher(
     ...(plain.length > 0 && { environment: Object.fromEntries(plain) }),
     ...rest,
   };
+}
+
+/** The words of a command line, or of what Docker prints: `["tini","--"]`, `[tini --]`, `null`. */
+function wordsOfEntrypoint(given: string): readonly string[] {
+  const [, list] = /^\s*(?:null|\[(.*)\])\s*$/s.exec(given) ?? [undefined, given];
+  return splitWords(list?.replace(/"\s*,\s*"/g, '" "') ?? "");
 }

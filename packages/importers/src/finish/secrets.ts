@@ -4,7 +4,7 @@ import type { JobTemplate } from "@mesh/declaration";
 import { hideSecrets, isSecretVariable } from "@mesh/input";
 import type { Draft } from "../model/draft.ts";
 import { withoutPasswords } from "../shell/passwords.ts";
-import { scriptIndex } from "../shell/words.ts";
+import { ownScriptIndex } from "../shell/words.ts";
 
 /** A template without passwords, and the variables that must hold them. */
 export interface Split {
@@ -25,7 +25,7 @@ export function splitEnvironment({ environment = {}, ...rest }: JobTemplate): Sp
 export function splitScript(template: JobTemplate, draft: Draft): Split {
   const { entrypoint = [], command = [] } = template;
   const words = [...entrypoint, ...command];
-  const index = scriptIndex(words);
+  const index = ownScriptIndex(entrypoint, command);
   const { script, variables, hasPassword } = withoutPasswords(words[index] ?? "");
   if (hasPassword) {
     draft.leaveOut({

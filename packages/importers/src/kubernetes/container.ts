@@ -10,8 +10,15 @@ import { type Storage, storageOf, withVariables } from "./storage.ts";
 
 /** Fields of a container that matter only to a service, or to kubectl. */
 const IRRELEVANT = [
-  ..."name ports readinessProbe resizePolicy stdin stdinOnce tty".split(" "),
-  ..."terminationMessagePath terminationMessagePolicy".split(" "),
+  "name",
+  "ports",
+  "readinessProbe",
+  "resizePolicy",
+  "stdin",
+  "stdinOnce",
+  "tty",
+  "terminationMessagePath",
+  "terminationMessagePolicy",
 ];
 
 /** What the container of a pod gives to a Job: its image, command, environment and storage. */
@@ -64,14 +71,17 @@ export function containerOf(
     ...storage.preparation,
     ...(directory ? [`cd ${quoteWord(directory)}`] : []),
   ];
-  const named = namedUser([container, pod].map((one) => one.map("securityContext")));
+  const named = namedUser(
+    [container, pod].map((one) => one.map("securityContext")),
+    draft,
+  );
   const isDefaultUser = isExported && named?.uid === DEFAULT_USER.uid;
   const user = accountOf(isDefaultUser ? undefined : named, storage, subject);
   return { template, mounts, preparation, user };
 }
 
 /** The user of the first security context that names one. */
-function namedUser(contexts: readonly FieldReader[]): Work["user"] {
+function namedUser(contexts: readonly FieldReader[], draft: Draft): Work["user"] {
   const first = (field: string) =>
     contexts.map((one) => one.number(field)).find((id) => id !== undefined);
   const [uid, group, fsGroup] = [first("runAsUser"), first("runAsGroup"), first("fsGroup")];
@@ -83,6 +93,8 @@ function namedUser(contexts: readonly FieldReader[]): Work["user"] {
     security.skipIf("privileged", false);
     security.map("capabilities").skip("drop");
   }
+  if (uid === undefined && (group ?? fsGroup) !== undefined)
+    draft.notes.push(`its group ${group ?? fsGroup} applies only if you give it with --run-as`);
   return uid === undefined ? undefined : userOf(`${uid}:${group ?? fsGroup ?? uid}`);
 }
 
@@ -111,13 +123,14 @@ function accountOf(named: Work["user"], storage: Storage, subject: Subject): Wor
 
 /** A host name without a dot, in a URL, after an option or in a variable. */
 const SHORT_HOST =
-  /(?::\/\/(?:[^\s/@]*@)?|\s(?:-h|--host)[\s=]+|HOST\w*=)(?!localhost)([a-z][a-z\d-]*)(?=[\s:/"']|$)/g;
+  /(?::\/\/(?:[^\s/@]{0,200}@)?|\s(?:-h|--host)[\s=]+|HOST\w{0,40}=)(?!localhost)([a-z][a-z\d-]*)(?=[\s:/"']|$)(?![^\s/]{0,200}@)/g;
 
 /** Leaves out work that names what exists only inside a cluster. A short name may exist here. */
 function checkCluster(texts: readonly string[], container: FieldReader, draft: Draft): void {
   for (const [, host] of texts.join("\n").matchAll(SHORT_HOST))
     draft.steps.push(`make sure that its nodes can reach ${host}, as its cluster could`);
-  const [name] = /[\w.-]+\.svc\b(?!\.(?!cluster))|\w+_SERVICE_HOST\b/.exec(texts.join("\n")) ?? [];
+  const [name] =
+    /(?<![\w.-])[\w.-]+\.svc\b(?!\.(?!cluster))|\b\w+_SERVICE_HOST\b/.exec(texts.join("\n")) ?? [];
   if (name === undefined) return;
   leaveOutAt(draft, container.path, {
     message: `it uses ${name}, which only its cluster knows`,

@@ -16,6 +16,9 @@ interface Variables {
   expand(text: string): string;
 }
 
+/** The limit of Linux for one variable. It also bounds an expansion that doubles a value. */
+const MAX_VALUE = 131_072;
+
 const CODE = "kubernetes.environment";
 
 /** What the export adds in place of the variables that a Mesh host sets. */
@@ -41,13 +44,18 @@ export function variablesOf(
     const name = variable.text("name") ?? "";
     const literal = variable.text("value") ?? "";
     const from = variable.map("valueFrom");
-    if (EXPORTED.test(name) || (isExported && `${name}=${literal}` === "HOME=/tmp")) {
+    if (isExported && (EXPORTED.test(name) || `${name}=${literal}` === "HOME=/tmp")) {
       from.skipAll();
       continue;
     }
     const source = from.isEmpty() ? expand(literal) : readSource(name, from, subject);
     sources.delete(name);
-    if (source !== undefined) sources.set(name, source);
+    if (typeof source === "string" && source.length > MAX_VALUE) {
+      const message = `${name} has over ${MAX_VALUE} characters, which no process can be given`;
+      leaveOutAt(draft, variable.path, { code: CODE, message, help: "put it into a file" });
+    } else if (source !== undefined) {
+      sources.set(name, source);
+    }
   }
   const environment: [string, string][] = [];
   const secrets: Secret[] = [];

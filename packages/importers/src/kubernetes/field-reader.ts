@@ -1,7 +1,5 @@
-import { pointerTo } from "@mesh/input";
+import { type Path, pointerTo } from "@mesh/input";
 import type { Draft, Obstacle } from "../model/draft.ts";
-
-type Path = readonly (string | number)[];
 
 /** Leaves an object out for what stands at a path in it. */
 export function leaveOutAt(draft: Draft, path: Path, obstacle: Obstacle): void {
@@ -28,10 +26,10 @@ export interface FieldReader {
   strings(key: string): readonly string[] | undefined;
   /** All strings of the map, whatever their keys. */
   entries(): readonly (readonly [string, string])[];
-  /** Leaves out what makes no difference here. */
+  /** Ignores what makes no difference here. */
   skip(...keys: readonly string[]): void;
   skipAll(): void;
-  /** Leaves out a key if it has this value, which makes no difference here. */
+  /** Ignores a key if it has this value, which makes no difference here. */
   skipIf(key: string, value: string | number | boolean): void;
   checkRest(draft: Draft): void;
 }

@@ -1,6 +1,6 @@
 import { isPathWithin } from "@mesh/input";
 import { finish } from "../finish/entries.ts";
-import { createDraft, type Draft } from "../model/draft.ts";
+import { createDraft, type Draft, namespaceOption } from "../model/draft.ts";
 import type { Entry, ImportOptions } from "../model/entry.ts";
 import { type Bundle, readBundle } from "./bundle.ts";
 import { readCronJob } from "./cron-job.ts";
@@ -20,19 +20,20 @@ export function importKubernetes(
   const bundle = readBundle({ kind: "List", items: documents.filter((one) => one !== null) });
   const owners = new Map<string, string | undefined>();
   const drafts = bundle.objects.map((value) => {
-    const { draft, namespace } = readObject(readFields(value, []), bundle, options);
-    if (draft.work !== undefined) checkNames(draft, namespace, owners, options);
+    const draft = readObject(readFields(value, []), bundle, options);
+    if (draft.work !== undefined) checkNames(draft, owners, options);
     return draft;
   });
   return finish(drafts, options);
 }
 
-function readObject(object: FieldReader, bundle: Bundle, options: KubernetesOptions) {
+function readObject(object: FieldReader, bundle: Bundle, options: KubernetesOptions): Draft {
   const kind = object.text("kind") ?? "document without a kind";
   const metadata = object.map("metadata");
   const given = metadata.text("name") ?? metadata.text("generateName")?.replace(/-$/, "") ?? "";
   const namespace = metadata.text("namespace") ?? options.namespace;
   const draft = createDraft({ place: `${kind}/${given}`, code: "kubernetes.no-equal" }, options);
+  draft.namespace = namespace;
   const owner = metadata.maps("ownerReferences").find((one) => one.text("kind") === "CronJob");
   const cronJob = owner?.text("name") ?? "";
   // A misspelled CronJob, or another scheduler's kind of job, stays an error.
@@ -59,15 +60,19 @@ function readObject(object: FieldReader, bundle: Bundle, options: KubernetesOpti
     const name = bundle.nameFor(kind, given);
     if (name !== given) draft.notes.push(`it is named ${name}: its name is too long, or has dots`);
     const subject = { ...options, draft, name, namespace, find: bundle.dataIn(namespace) };
-    if (kind === "CronJob") readCronJob(object.map("spec"), subject, bundle);
-    else [draft.heads, draft.work] = [[{ kind, name }], workOf(object.map("spec"), subject, false)];
+    if (kind === "CronJob") {
+      readCronJob(object.map("spec"), subject, bundle);
+    } else {
+      draft.heads = [{ kind, name }];
+      draft.work = workOf(object.map("spec"), subject, false);
+    }
     object.skip("apiVersion", "status");
     metadata.skip("labels", "annotations", "uid", "resourceVersion", "generation", "selfLink");
     metadata.skip("creationTimestamp", "managedFields", "finalizers", "generateName");
     object.checkRest(draft);
-    addSteps(draft, namespace);
+    addSteps(draft);
   }
-  return { draft, namespace };
+  return draft;
 }
 
 function hasStarted(status: FieldReader): boolean {
@@ -80,8 +85,9 @@ function hasStarted(status: FieldReader): boolean {
   return has;
 }
 
-function addSteps({ steps, work }: Draft, namespace = "default"): void {
-  const option = namespace === "default" ? "" : ` -n ${namespace}`;
+function addSteps(draft: Draft): void {
+  const { steps, work, namespace } = draft;
+  const option = namespaceOption(draft);
   if (option) steps.push(`it was in the namespace ${namespace}: apply it with${option}`);
   for (const { name, key = "value" } of work?.template.secrets ?? [])
     steps.push(`set its secret: mesh secret set ${name} ${key}${option}`);
@@ -90,10 +96,10 @@ function addSteps({ steps, work }: Draft, namespace = "default"): void {
 /** Manifests have no namespace, so two objects must not mean different things by one name. */
 function checkNames(
   draft: Draft,
-  namespace: string | undefined,
   owners: Map<string, string | undefined>,
   { volumes = {} }: ImportOptions,
 ): void {
+  const { namespace } = draft;
   const { secrets = [], volumeClaims = [] } = draft.work?.template ?? {};
   const shared = [
     ...secrets.map(({ name }) => `the secret ${name}`),

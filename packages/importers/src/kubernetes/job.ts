@@ -1,5 +1,5 @@
 import type { JobTemplate } from "@mesh/declaration";
-import { UNREACHABLE } from "@mesh/kubernetes";
+import { KUBERNETES_BACKOFF, UNREACHABLE } from "@mesh/kubernetes";
 import type { Draft, Work } from "../model/draft.ts";
 import type { Placement } from "../model/entry.ts";
 import type { Subject } from "./bundle.ts";
@@ -11,8 +11,6 @@ type FailureRule = FailurePolicy["rules"][number];
 
 /** Kubernetes tries failed pods again six times, unless the Job says another number. */
 const RETRIES = 6;
-/** How long Kubernetes waits before it does. */
-const BACKOFF = { kind: "Exponential", delaySeconds: 10, factor: 2, maxSeconds: 360 } as const;
 
 /** The work for the `spec` of a `batch/v1` Job. `canOverlap` says that two can run at once. */
 export function workOf(spec: FieldReader, subject: Subject, canOverlap: boolean): Work {
@@ -44,7 +42,7 @@ export function workOf(spec: FieldReader, subject: Subject, canOverlap: boolean)
   const fields = withoutAbsent({
     placement: placement.length === 0 ? undefined : placement,
     backoffLimit: backoffLimit === 0 ? undefined : backoffLimit,
-    backoff: backoffLimit === 0 ? undefined : BACKOFF,
+    backoff: backoffLimit === 0 ? undefined : KUBERNETES_BACKOFF,
     activeDeadlineSeconds: spec.number("activeDeadlineSeconds"),
     attemptDeadlineSeconds: pod.number("activeDeadlineSeconds"),
     disconnectToleranceSeconds: toleranceOf(pod),
@@ -66,7 +64,7 @@ function readMetadata(metadata: FieldReader, draft: Draft): boolean {
       const message = `the annotation ${key} lets the cluster add something to the pod`;
       leaveOutAt(draft, annotations.path, { message, accept: key });
     } else {
-      draft.notes.push(`the annotation ${key} is left out`);
+      draft.notes.push(`the annotation ${key} is ignored`);
     }
   }
   return new Map(metadata.map("labels").entries()).get("app.kubernetes.io/managed-by") === "mesh";
@@ -74,8 +72,15 @@ function readMetadata(metadata: FieldReader, draft: Draft): boolean {
 
 /** Fields of a pod that only guide the cluster's scheduler, or give it what has no use here. */
 const IRRELEVANT = [
-  ..."restartPolicy automountServiceAccountToken enableServiceLinks schedulerName os".split(" "),
-  ..."priority priorityClassName preemptionPolicy topologySpreadConstraints".split(" "),
+  "restartPolicy",
+  "automountServiceAccountToken",
+  "enableServiceLinks",
+  "schedulerName",
+  "os",
+  "priority",
+  "priorityClassName",
+  "preemptionPolicy",
+  "topologySpreadConstraints",
 ];
 
 function readPodSettings(pod: FieldReader, draft: Draft): void {

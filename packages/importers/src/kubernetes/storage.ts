@@ -1,4 +1,5 @@
 import type { JobTemplate } from "@mesh/declaration";
+import { isPathWithin } from "@mesh/input";
 import type { HostMount } from "../model/entry.ts";
 import { plainName } from "../model/names.ts";
 import { normalizePath } from "../model/paths.ts";
@@ -109,6 +110,8 @@ export function storageOf(
       });
       storage.usesHostFiles ||= draft.faults.length > before;
     };
+    // Emptying the folder would also delete what is mounted in it.
+    const hasInner = mounts.some((one) => one !== mount && isPathWithin(one.target, target));
     const claim = { claim: plainName(`${id} ${subPath}`), target, ...(readOnly && { readOnly }) };
     if (source === "empty") {
       storage.volumeClaims.push({
@@ -129,15 +132,16 @@ export function storageOf(
       refuse(`the data of ${id}, at ${target}, is in the cluster`, fresh + copy);
     } else if (/^\/(?:(?:var\/)?tmp|dev\/shm)(?:\/|$)/.test(target)) {
       if (/(?:tmp|shm)\/./.test(target)) storage.preparation.push(`mkdir -p ${quoteWord(target)}`);
-    } else if (canClaim && !canOverlap) {
+    } else if (canClaim && !canOverlap && !hasInner) {
       const folder = quoteWord(target);
       storage.volumeClaims.push(claim);
       storage.preparation.push(`rm -rf ${folder}/* ${folder}/.[!.]* ${folder}/..?*`);
       draft.notes.push(`the emptyDir at ${target} is a claim, which each attempt empties first`);
     } else {
-      const forbid = canClaim
-        ? "set concurrencyPolicy: Forbid, so that a claim can replace it, or "
-        : "";
+      const forbid =
+        canClaim && !hasInner
+          ? "set concurrencyPolicy: Forbid, so that a claim can replace it, or "
+          : "";
       const help = `${forbid}name a folder of the node, which keeps its files between runs`;
       refuse(`a run has no empty folder of its own at ${target}, as an emptyDir gives it`, help);
     }

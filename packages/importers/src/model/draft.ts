@@ -11,11 +11,14 @@ export interface Draft extends Pick<Entry, "place" | "original"> {
   /** The manifests without their work. */
   heads: readonly Head[];
   work?: Work | undefined;
+  /** The namespace that it had in its source. */
+  namespace?: string | undefined;
   startsThere?: Entry["startsThere"];
   /** Records why the entry cannot do what its source did, unless the user has accepted that. */
   leaveOut(obstacle: Obstacle): void;
 }
 
+/** A manifest without the fields of its Job template. */
 export type Head = Omit<CronJobManifest, "jobTemplate"> | Pick<JobManifest, "kind" | "name">;
 
 /** What an entry runs, and what it needs of its host. */
@@ -80,3 +83,7 @@ export function userOf(text: string): NonNullable<Work["user"]> {
 /** The user of `--run-as`. */
 export const userWithIds = (ids: RunAs | undefined): Work["user"] =>
   ids && userOf(`${ids.uid}:${ids.gid}`);
+
+/** The option for commands about an entry, with a space before it, if it needs one. */
+export const namespaceOption = ({ namespace = "default" }: Draft): string =>
+  namespace === "default" ? "" : ` -n ${namespace}`;

@@ -73,27 +73,3 @@ export interface ImportOptions {
   /** The differences that do not matter. A path also stands for those below it. */
   readonly accept?: readonly string[] | undefined;
 }
-
-/** A manifest needs an image, but `raw-exec` ignores it. */
-export const UNUSED_IMAGE =
-  "docker.io/library/busybox@sha256:" +
-  "73aaf090f3d85aa34ee199857f03fa3a95c8ede2ffd4cc2cdb5b94e566b11662";
-
-export const ENGINE_LABEL = "mesh/engine";
-
-/** The selected nodes, narrowed to the engines that can run the work: a label may match both. */
-export function placementOf(selected: Placement = [], where: "host" | "container"): Placement {
-  if (selected.some(({ key }) => key === ENGINE_LABEL)) return selected;
-  const operator = where === "host" ? "equals" : "not_equals";
-  return [...selected, { key: ENGINE_LABEL, operator, value: "raw-exec" }];
-}
-
-/** Cron and Ofelia start nothing late, whether they or their machine were down. */
-export const NEVER_LATE = { missed: "None", startingDeadlineSeconds: 60 } as const;
-
-/** Cron and Docker reserve nothing, so all that is due together must fit on one node. */
-export const UNRESERVED = {
-  cpu: "1m",
-  memory: "1Mi",
-  limits: { cpu: "none", memory: "none" },
-} as const;

@@ -1,5 +1,6 @@
 import { isLabel } from "@mesh/input";
-import { ENGINE_LABEL, type Placement } from "./entry.ts";
+import { ENGINE_LABEL } from "@mesh/kubernetes";
+import type { Placement } from "./entry.ts";
 
 const MAX_NAME = 63;
 /** A CronJob's 40 characters, without a digest and a number. */
@@ -50,7 +51,7 @@ export function selectedNodes(placement: Placement = []): readonly string[] {
   ].sort();
 }
 
-/** Returns a function that gives each source a valid name of its own, and always the same. */
+/** Returns a function that gives each source a valid name of its own within one import. */
 export function createNames(): (source: string) => string {
   const names = new Map<string, string>();
   const taken = new Set<string>();

@@ -1,7 +1,7 @@
 import type { JobTemplate } from "@mesh/declaration";
 import { isPlainMap } from "@mesh/input";
 import type { Work } from "../model/draft.ts";
-import { UNRESERVED } from "../model/entry.ts";
+import { UNRESERVED } from "../model/templates.ts";
 import { quoteWord } from "../shell/words.ts";
 import { definitionOf, engineName, UNKNOWN_PROJECT } from "./compose-project.ts";
 import { flagOf, otherFields, pairsOf, type Service, textOf, valueAt } from "./compose-values.ts";
@@ -21,19 +21,54 @@ const AMOUNTS = {
 } as const;
 
 const CARRIED = [
-  ..."build command entrypoint env_file environment image network_mode networks".split(" "),
-  ..."pull_policy secrets tmpfs user volumes working_dir".split(" "),
+  "build",
+  "command",
+  "entrypoint",
+  "env_file",
+  "environment",
+  "image",
+  "network_mode",
+  "networks",
+  "pull_policy",
+  "secrets",
+  "tmpfs",
+  "user",
+  "volumes",
+  "working_dir",
   ...Object.values(AMOUNTS).flatMap(({ limit, request }) => [...limit, ...request]),
 ];
 
 /** Fields that matter only to a long-running service, or only restrict it. */
 const IRRELEVANT = [
-  ..."annotations attach container_name depends_on develop expose healthcheck init".split(" "),
-  ..."labels logging ports profiles restart scale stdin_open tty".split(" "),
-  ..."cap_drop cpu_shares memswap_limit pids_limit read_only stop_grace_period".split(" "),
-  ..."labels mode replicas restart_policy rollback_config update_config resources.limits.pids"
-    .split(" ")
-    .map((field) => `deploy.${field}`),
+  "annotations",
+  "attach",
+  "container_name",
+  "depends_on",
+  "develop",
+  "expose",
+  "healthcheck",
+  "init",
+  "labels",
+  "logging",
+  "ports",
+  "profiles",
+  "restart",
+  "scale",
+  "stdin_open",
+  "tty",
+  "cap_drop",
+  "cpu_shares",
+  "memswap_limit",
+  "pids_limit",
+  "read_only",
+  "stop_grace_period",
+  "deploy.labels",
+  "deploy.mode",
+  "deploy.replicas",
+  "deploy.restart_policy",
+  "deploy.rollback_config",
+  "deploy.update_config",
+  "deploy.resources.limits.pids",
 ];
 
 const PULL_POLICIES = new Map<unknown, JobTemplate["imagePullPolicy"]>([

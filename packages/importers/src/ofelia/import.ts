@@ -13,7 +13,7 @@ import {
   firstFieldOf,
   jobsOf,
   type OfeliaJob,
-  type Other,
+  type OtherSection,
   otherOf,
   RESOLVE,
   type Services,
@@ -36,7 +36,7 @@ interface Imported {
   readonly timeZone: string;
 }
 
-type Found = { readonly jobs: readonly OfeliaJob[]; readonly others: readonly Other[] };
+type Found = { readonly jobs: readonly OfeliaJob[]; readonly others: readonly OtherSection[] };
 
 /** Definitions of volumes, networks, secrets and configs are read where a job uses them. */
 const SECTIONS = ["version", "name", "services", "volumes", "networks", "secrets", "configs"];
@@ -123,7 +123,10 @@ function withEnvFiles({ env_file, ...service }: Service, read: ReadVariables): S
   return { ...service, environment: Object.assign({}, ...files, own) };
 }
 
-function otherDraft({ place, obstacles, step }: Other, options: ImportOptions): readonly Draft[] {
+function otherDraft(
+  { place, obstacles, step }: OtherSection,
+  options: ImportOptions,
+): readonly Draft[] {
   const draft = createDraft({ place, code: "import.ofelia" }, options);
   obstacles.forEach(draft.leaveOut);
   if (step) draft.steps.push(step);

@@ -1,6 +1,6 @@
 // Ofelia's configuration file: INI in the dialect of Git, with one section for each job.
 import type { Obstacle } from "../model/draft.ts";
-import { NOTIFY, type OfeliaJob, type Other } from "./setup.ts";
+import { NOTIFY, type OfeliaJob, type OtherSection } from "./setup.ts";
 
 interface Section {
   readonly type: string;
@@ -19,10 +19,10 @@ const LISTS: ReadonlySet<string> = new Set(["volume", "environment", "volumes-fr
 /** The jobs of a file as if they were labels, and entries for all else in it. */
 export function readOfeliaIni(text: string): {
   readonly jobs: readonly OfeliaJob[];
-  readonly others: readonly Other[];
+  readonly others: readonly OtherSection[];
 } {
   const jobs: OfeliaJob[] = [];
-  const others: Other[] = [];
+  const others: OtherSection[] = [];
   for (const section of sectionsOf(text)) {
     const { type, name, line, values, faults } = section;
     const place = `line ${line}`;
@@ -133,5 +133,7 @@ function addSetting(
       );
   }
   const text = value.replace(/\\(.)/gs, (all, escaped: string) => ESCAPES[escaped] ?? all);
-  section.values.set(key, [...(section.values.get(key) ?? []), text]);
+  const values = section.values.get(key) ?? [];
+  section.values.set(key, values);
+  values.push(text);
 }

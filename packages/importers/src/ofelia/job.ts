@@ -3,8 +3,9 @@ import { admitTimeZone } from "@mesh/cron";
 import { hideSecrets } from "@mesh/input";
 import { splitEnvironment } from "../finish/secrets.ts";
 import { createDraft, type Draft, type Obstacle, type Work } from "../model/draft.ts";
-import { type ImportOptions, NEVER_LATE } from "../model/entry.ts";
+import type { ImportOptions } from "../model/entry.ts";
 import { importedName, numbered, repositoryOf } from "../model/names.ts";
+import { NEVER_LATE } from "../model/templates.ts";
 import type { Project } from "./compose-project.ts";
 import { flagOf, pairsOf, wordsOf } from "./compose-values.ts";
 import { asWritten, hasUnknown, type Interpolated } from "./compose-variables.ts";
@@ -44,6 +45,8 @@ export function draftOf(job: OfeliaJob, source: Source): Draft {
     ([key, text]) => `${key}: ${/webhook/.test(key) ? "***" : asWritten(text)}`,
   );
   const draft = createDraft({ place, original, code: "import.ofelia" }, source);
+  const { leaveOut } = draft;
+  draft.leaveOut = (obstacle) => leaveOut({ ...obstacle, message: asWritten(obstacle.message) });
   draft.notes.push(...(section?.notes ?? []));
   if (!TYPES.includes(type)) {
     draft.leaveOut({ message: `${type} cannot be imported`, help: `use ${TYPES.join(", ")}` });
@@ -89,8 +92,12 @@ function workOf(job: OfeliaJob, source: Source, draft: Draft): Work | undefined 
 function addSchedule(job: OfeliaJob, source: Source, draft: Draft): void {
   const { zone, firstField, services, daemons } = source;
   const [text = "", overlap] = [job.labels.get("schedule")?.trim(), job.labels.get("no-overlap")];
-  if (hasUnknown(text)) return;
-  const schedule = readOfeliaSchedule(text, zone.timeZone, firstField);
+  // An unknown schedule leaves the job out, but its other obstacles must be found in this run too.
+  const schedule = readOfeliaSchedule(
+    hasUnknown(text) ? "@daily" : text,
+    zone.timeZone,
+    firstField,
+  );
   const { timeZone = admitTimeZone(zone.timeZone).ok ? zone.timeZone : "UTC" } = schedule;
   if (schedule.obstacle) draft.leaveOut(schedule.obstacle);
   const isUnknown = !hasUnknown(zone.timeZone) && !admitTimeZone(zone.timeZone).ok;
@@ -138,8 +145,6 @@ function checkVariables(job: OfeliaJob, source: Source, draft: Draft): void {
     [needs, rest, hideSecrets(command.join(" ")).text],
   ];
   source.unknownIn(used).forEach(draft.leaveOut);
-  for (const [index, fault] of draft.faults.entries())
-    draft.faults[index] = JSON.parse(asWritten(JSON.stringify(fault)));
 }
 
 /** A job's name is unique only in its project, so the digest has that, or else its container. */

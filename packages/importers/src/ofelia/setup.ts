@@ -16,7 +16,7 @@ export interface OfeliaJob {
 }
 
 /** A part of a source that is no job. */
-export interface Other {
+export interface OtherSection {
   readonly place: string;
   /** Why jobs may be missing from the import. */
   readonly obstacles: readonly Obstacle[];
@@ -102,7 +102,7 @@ export function whyDisabled(service: Service, isDaemon: boolean): string | undef
 }
 
 /** What a service says about Ofelia, apart from the jobs in its labels. */
-export function otherOf(name: string, service: Service, isDaemon: boolean): Other {
+export function otherOf(name: string, service: Service, isDaemon: boolean): OtherSection {
   const labels = [...pairsOf(service.labels).keys()].filter(
     (key) => /^\W*ofelia\.(?!(?:enabled|service)$)/i.test(key) && !JOB_LABEL.test(key),
   );
@@ -125,7 +125,7 @@ export function otherOf(name: string, service: Service, isDaemon: boolean): Othe
     obstacles.push({ message, help, accept: "config" });
   }
   const settings = labels.filter((key) => !stray.includes(key)).join(", ");
-  return { place: name, obstacles, step: settings && `${settings} are not imported;\n${NOTIFY}` };
+  return { place: name, obstacles, step: settings && `not imported: ${settings};\n${NOTIFY}` };
 }
 
 function configOf(daemon: Service): string | undefined {
@@ -165,3 +165,7 @@ export function findService(services: Services, container: string): [string, Ser
     all.find(([name]) => stem.endsWith(`-${name}`) || stem.endsWith(`_${name}`))
   );
 }
+
+/** Whether Ofelia is netresearch's fork, whose default user depends on its version. */
+export const isFork = (services: Services): boolean =>
+  daemonsOf(services).some((name) => /netresearch/.test(String(services.get(name)?.image)));

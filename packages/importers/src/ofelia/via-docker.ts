@@ -1,11 +1,11 @@
 // Ofelia ran its jobs through Docker's socket. A raw-exec node on the same machine can do just
 // that with the docker command, whatever the job needs of its container.
 import type { Work } from "../model/draft.ts";
-import { placementOf, UNRESERVED, UNUSED_IMAGE } from "../model/entry.ts";
+import { placementOf, UNRESERVED, UNUSED_IMAGE } from "../model/templates.ts";
 import { containerName, UNKNOWN_PROJECT } from "./compose-project.ts";
 import { takeVariables } from "./compose-service.ts";
 import { flagOf, jsonOr, wordsOf } from "./compose-values.ts";
-import { findService, type OfeliaJob } from "./setup.ts";
+import { findService, isFork, type OfeliaJob } from "./setup.ts";
 import type { WorkContext } from "./work.ts";
 
 /** Whether the docker command can run a job of this type. A local one must itself call it. */
@@ -25,26 +25,25 @@ export function dockerWork(job: OfeliaJob, context: WorkContext): Work {
   const words = wordsOf(take("command")) ?? [];
   // Docker takes the values from its own environment, so that secrets stay out of its arguments.
   const variables = Object.keys(environment).flatMap((name) => ["--env", name]);
-  const command = job.type === "job-local" ? words : call(job, [variables, words], context);
+  const command =
+    job.type === "job-local" ? words : dockerCommand(job, [variables, words], context);
   draft.notes.push("it runs through Docker, as under Ofelia, so a cancellation may not stop it");
   const template = { image: UNUSED_IMAGE, command, environment, resources: UNRESERVED };
   return {
-    template: { ...template, placement: placementOf(placement, "host") },
+    template: { ...template, placement: placementOf(placement, "host", draft) },
     user: { name: "docker", uid: 0, gid: 0 },
   };
 }
 
-function call(
+function dockerCommand(
   { type, labels, holder }: OfeliaJob,
   [variables, words]: readonly [readonly string[], readonly string[]],
-  { take, services, project, draft, daemons }: WorkContext,
+  { take, services, project, draft }: WorkContext,
 ): readonly string[] {
   const option = (name: string, value: unknown): readonly string[] =>
     [value ?? []].flat().flatMap((one) => [`--${name}`, String(one)]);
-  // The fork's default user depends on its version, so the container's own is the safe one.
-  const isFork = daemons.some((name) => /netresearch/.test(String(services.get(name)?.image)));
   const common = [
-    ...option("user", take("user") ?? (isFork ? undefined : "root")),
+    ...option("user", take("user") ?? (isFork(services) ? undefined : "root")),
     ...option("workdir", take("working-dir")),
     ...variables,
   ];

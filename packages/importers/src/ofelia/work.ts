@@ -2,14 +2,16 @@
 import type { JobTemplate } from "@mesh/declaration";
 import { hideSecrets, isPathWithin } from "@mesh/input";
 import { type Obstacle, userOf, userWithIds, type Work } from "../model/draft.ts";
-import { type ImportOptions, placementOf, UNRESERVED } from "../model/entry.ts";
+import type { ImportOptions } from "../model/entry.ts";
 import { isSystemPath } from "../model/paths.ts";
-import { anyOf, dataPaths, OPTIONS, program, usesLocalServer } from "../shell/programs.ts";
+import { placementOf, UNRESERVED } from "../model/templates.ts";
+import { dataPaths, usesLocalServer } from "../shell/needs.ts";
+import { programsOf } from "../shell/programs.ts";
 import { commandText, quoteWord } from "../shell/words.ts";
 import { takeEngineNetwork, takeService, takeVariables } from "./compose-service.ts";
 import { flagOf, jsonOr, type Service, textOf, wordsOf } from "./compose-values.ts";
 import { type ContainerContext, takeVolumes } from "./compose-volumes.ts";
-import { findService, type OfeliaJob, type Services } from "./setup.ts";
+import { findService, isFork, type OfeliaJob, type Services } from "./setup.ts";
 
 /** What a job's work is made from, besides its labels. */
 export interface WorkContext extends ContainerContext, ImportOptions {
@@ -40,7 +42,7 @@ export function containerWork(job: OfeliaJob, context: WorkContext): Work | unde
     ...base.template,
     ...(command && { command }),
     environment,
-    placement: placementOf(placement, "container"),
+    placement: placementOf(placement, "container", context.draft),
   };
   const preparation = directory ? [`cd ${quoteWord(directory)}`] : (base.preparation ?? []);
   const work = { ...base, template, preparation };
@@ -84,20 +86,21 @@ function baseOf(job: OfeliaJob, context: WorkContext): Work | undefined {
 
 /** A local job ran in Ofelia's container, whose socket and configuration were for Ofelia. */
 function localWork(daemon: Service | undefined, context: WorkContext): Work | undefined {
-  const { daemons, draft, image = textOf(daemon?.image) } = context;
-  if (image === undefined) {
+  const { daemons, draft, image } = context;
+  const service = daemon && { ...daemon, ...(image && { image }) };
+  const bare: Work | undefined = image ? { template: { image } } : undefined;
+  const work = service ? takeService(daemons[0] ?? "", service, context) : bare;
+  if (!work) {
     const message = "it ran where Ofelia did, and Ofelia's service is not known";
     const help = "give its Compose file with --compose, or an image with its programs";
     draft.leaveOut({ message, help, options: ["--image <image>"] });
     return undefined;
   }
-  const work = daemon && takeService(daemons[0] ?? "", { ...daemon, image }, context);
-  const mounts = (work?.mounts ?? []).filter(
-    ({ path, target }) => !isSystemPath(path) && !/\.ini$|^\/etc\/ofelia/.test(target),
+  const mounts = (work.mounts ?? []).filter(
+    ({ target }) => !isSystemPath(target) && !/\.ini$|^\/etc\/ofelia/.test(target),
   );
-  draft.notes.push(`it ran where Ofelia did; here it has a new container of ${image}`);
-  const template = { resources: UNRESERVED, ...work?.template, image, entrypoint: [] };
-  return { ...work, template, mounts };
+  draft.notes.push("it ran where Ofelia did; here it has a new container");
+  return { ...work, template: { resources: UNRESERVED, ...work.template, entrypoint: [] }, mounts };
 }
 
 function newContainer(context: WorkContext): Work {
@@ -132,12 +135,6 @@ function commandLine(entrypoint: unknown, args: unknown): Partial<JobTemplate> {
   };
 }
 
-/** Commands that reach a process of their own container, or Docker itself. */
-const USES_CONTAINER = anyOf(
-  program("kill|pkill|killall|pgrep|supervisorctl|apachectl|apache2ctl|caddy|docker|s6-svc"),
-  program(`nginx${OPTIONS}-s`),
-);
-
 /** Leaves out a job that used what only its running container has. */
 function checkSharing({ template, mounts = [] }: Work, { needsDocker }: WorkContext): void {
   const { command = [], volumeClaims = [], environment = {} } = template;
@@ -147,7 +144,7 @@ function checkSharing({ template, mounts = [] }: Work, { needsDocker }: WorkCont
     .map((path) => {
       return { message: `${path} is no mount, so a new container lacks its data`, accept: path };
     });
-  if (USES_CONTAINER.test(text) || usesLocalServer(text, environment)) {
+  if (/\bdocker\b/.test(programsOf(text).join(" ")) || usesLocalServer(text, environment)) {
     const message =
       "it talks to a server in its container, or to Docker, and a new one has neither";
     obstacles.push({ message, accept: "localhost" });
@@ -157,7 +154,7 @@ function checkSharing({ template, mounts = [] }: Work, { needsDocker }: WorkCont
 
 /** The user matters to the host's files, and wherever the source names one. */
 function accountOf(work: Work, job: OfeliaJob, context: WorkContext): Work["user"] {
-  const { take, draft, runAs, services, daemons } = context;
+  const { take, draft, runAs, services } = context;
   const label = job.type === "job-local" ? undefined : take("user");
   const isStarted = startsContainer(job);
   const named = (isStarted ? work.user : label && userOf(label)) || userWithIds(runAs);
@@ -173,8 +170,7 @@ function accountOf(work: Work, job: OfeliaJob, context: WorkContext): Work["user
     return undefined;
   }
   if (named !== undefined) return named;
-  const isFork = daemons.some((name) => /netresearch/.test(String(services.get(name)?.image)));
-  if (!isStarted && (!isFork || job.type === "job-local")) return userOf("root");
+  if (!isStarted && (!isFork(services) || job.type === "job-local")) return userOf("root");
   draft.leaveOut({
     message: "it opens the host's files as a user whom the file does not name",
     help: "give the ids that id prints in its container",

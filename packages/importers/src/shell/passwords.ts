@@ -49,6 +49,13 @@ export function withoutPasswords(given: string): CleanScript {
   return { script, variables, hasPassword: true };
 }
 
+/** Words in which more follows an unquoted password: JSON, mount options, and a bot's URL. */
+const LISTS: readonly { before: RegExp; after?: RegExp; separator: RegExp }[] = [
+  { before: /["']:\s*$/, separator: /[,}]/ },
+  { before: /(?:,|\s-o\s*["']?)[\w-]+=$/, after: /,[\w-]+=/, separator: /,/ },
+  { before: /\/bot$/, separator: /\// },
+];
+
 /** The characters of a password and their value, if that is literal text. */
 function spanOf(
   script: string,
@@ -63,10 +70,20 @@ function spanOf(
     index >= from &&
     (one.at >= at + length || (one.depth === depth && one.text === "" && quote !== ""));
   let to = characters.findIndex(ends);
-  // Quotes for an inner shell stay, so that the secret is the password itself.
-  const [opening = "", closing] = [characters[from]?.text, characters[to - 1]?.text];
-  if (quote !== "" && to - from > 2 && /["']/.test(opening) && opening === closing)
-    [from, to] = [from + 1, to - 1];
+  const textAt = (index: number): string => characters[index]?.text ?? "";
+  const firstFrom = (start: number, pattern: RegExp): number => {
+    const index = characters.findIndex((_, one) => one >= start && pattern.test(textAt(one)));
+    return index === -1 ? to : Math.min(index, to);
+  };
+  if (quote !== "" && /["']/.test(textAt(from))) {
+    // The quotes of JSON or of an inner shell stay, so that the secret is the password itself.
+    to = firstFrom(from + 1, new RegExp(textAt(from)));
+    from += 1;
+  } else if (quote !== "" || textAt(from) !== "") {
+    const [before, after] = [script.slice(0, at), script.slice(at, at + length)];
+    const list = LISTS.find((one) => one.before.test(before) || one.after?.test(after));
+    if (list !== undefined) to = firstFrom(from, list.separator);
+  }
   const texts = characters.slice(from, to).map(({ text }) => text);
   const value = texts.join("");
   if (texts.includes(undefined) || value === "") return undefined;

@@ -1,6 +1,3 @@
-// What a shell command says about itself: its programs, and the files that it works on.
-import { normalizePath } from "../model/paths.ts";
-
 /** Programs that start another one: their options with a value, and how many words follow them. */
 const WRAPPERS: Readonly<Record<string, { valued: string; words: number }>> = {
   chronic: { valued: "", words: 0 },
@@ -36,10 +33,20 @@ export function nameOfCommand(command: string): string {
   return /^[a-z][a-z:_-]*$/.test(next) ? `${name}-${next}` : name;
 }
 
+/** The programs and scripts that a command runs. */
+export function programsOf(command: string): readonly string[] {
+  return callsOf(command).flatMap(([first = "", ...rest]) => {
+    const script = rest.find((word) => !word.startsWith("-"));
+    const isRunner = RUNNERS.test(baseName(first)) || /^(?:\.|source|java)$/.test(first);
+    return isRunner && script !== undefined ? [first, script] : [first];
+  });
+}
+
 /** Each program that a command calls, with its arguments. */
 function callsOf(command: string): readonly (readonly string[])[] {
   return command
     .slice(0, MAX_COMMAND)
+    .replace(/(?<=\w=)(?:"\$?[^"$`]*"|'[^']*')/g, "")
     .split(/&&|\|\||[;|\n`]|\$\(|(?<![<>])&(?!>)/)
     .map((part) =>
       afterWrappers(
@@ -106,48 +113,4 @@ function afterWrappers(words: readonly string[]): readonly string[] {
 function baseName(path: string): string {
   const last = path.replace(/\/+$/, "").replace(/^.*\//, "");
   return last.replace(/\.(?:sh|bash|py|pl|php|rb|m?js|ts|jar)$/, "");
-}
-
-/** Paths that mean the same in each container, and folders of programs. */
-const EVERYWHERE = /^\/(?:dev|proc|(?:usr\/(?:local\/)?)?s?bin)(?:\/|$)/;
-const PATH =
-  /(?:(?:^|[\s=;&|(<>"'`,@])|(?<=^|[\s=]\/\S*):|\s-[a-zA-Z]+)(\/(?!\/)[\p{L}\p{N}_.@+/-]*)(?=(.?))/gu;
-
-/**
- * The absolute paths of the data that a command names. Its programs and scripts are not among
- * them, since a run fails without those. A path that the shell completes yields its folder.
- */
-export function dataPaths(command: string): readonly string[] {
-  const programs = callsOf(command).flatMap(([first = "", ...rest]) => {
-    const script = rest.find((word) => !word.startsWith("-"));
-    const isRunner = RUNNERS.test(baseName(first)) || /^(?:\.|source|java)$/.test(first);
-    return isRunner && script !== undefined ? [first, script] : [first];
-  });
-  const text = command.slice(0, MAX_COMMAND);
-  const paths = [...text.matchAll(PATH)].flatMap(([, path = "", next = ""]) => {
-    // A slash before a special character begins a pattern, as for sed, and not a path.
-    if (programs.includes(path) || (path === "/" && !/^[\s"'*]?$/.test(next))) return [];
-    return normalizePath(/[$*?[{`]/.test(next) ? path.replace(/[^/]*$/, "") : path);
-  });
-  const [, directory = ""] = /\bcd\s+["']?(\/[^\s"';&|]*)/.exec(text) ?? [];
-  const above = directory && text.match(/(?<=[\s="'])\.\.(?:\/[\w./-]*)?(?![\w.])/g);
-  for (const path of above || []) paths.push(normalizePath(`${directory}/${path}`));
-  return [...new Set(paths)].filter((path) => !EVERYWHERE.test(path));
-}
-
-const DATABASE_CLIENTS =
-  "psql|pg_dump|pg_dumpall|vacuumdb|reindexdb|mysql\\w*|mariadb[\\w-]*|mongo\\w*|" +
-  "(?:redis|valkey)-cli|influx";
-const LOCAL_SERVER = anyOf(
-  String.raw`\b(?:localhost|127\.0\.0\.1)\b`,
-  `${program(DATABASE_CLIENTS)}(?![^;&|]*(?:\\s-h|\\s--host|://))`,
-);
-
-/** Whether a command talks to a server beside it. In a pipe, a failure to connect goes unseen. */
-export function usesLocalServer(command: string, variables: object): boolean {
-  const names = Object.entries(variables).flatMap(([name, value]) =>
-    /^(?:PGHOST|MYSQL_HOST)$/.test(name) && !/^(?:\/|localhost|127\.)/.test(value) ? name : [],
-  );
-  const hasHost = names.length > 0 || /\b(?:PGHOST|MYSQL_HOST)=/.test(command);
-  return hasHost ? /\b(?:localhost|127\.0\.0\.1)\b/.test(command) : LOCAL_SERVER.test(command);
 }

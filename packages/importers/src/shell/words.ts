@@ -1,4 +1,5 @@
 // Converts between a list of words and the text of a shell command.
+import { scriptIndex } from "@mesh/kubernetes";
 
 /** The words of a command, split as a shell does, but with nothing replaced. */
 export function splitWords(command: string): readonly string[] {
@@ -26,20 +27,20 @@ export function quoteWord(word: string): string {
 
 export const isShell = (program = ""): boolean => /(?:^|\/)(?:a|ba|da|k|z)?sh$/.test(program);
 
-/** The index of the last word that a shell runs as a script, as in `sh -ec SCRIPT`, or -1. */
-export function scriptIndex(words: readonly string[]): number {
-  let found = -1;
-  let isInShell = false;
-  for (const [index, word] of words.entries()) {
-    if (isInShell && /^-[a-z]*c[a-z]*$/.test(word) && index + 1 < words.length) found = index + 1;
-    isInShell = isShell(word) || (isInShell && /^-|^(?:pipefail|errexit)$/.test(word));
-  }
-  return found;
+/**
+ * The index of the script that a Job's own shell runs, among the words of both lists, or -1. A
+ * shell further on, as behind `docker exec` or `ssh`, does not have the Job's variables.
+ */
+export function ownScriptIndex(entrypoint: readonly string[], command: readonly string[]): number {
+  const words = [...entrypoint, ...command];
+  const first = scriptIndex(words, 0);
+  const startsCommand = first !== undefined && first < entrypoint.length;
+  return (startsCommand ? scriptIndex(words, entrypoint.length) : undefined) ?? first ?? -1;
 }
 
 /** What a list of words runs, as one shell command. */
 export function commandText(words: readonly string[]): string {
-  return words[scriptIndex(words)] ?? words.map(quoteWord).join(" ");
+  return words[ownScriptIndex([], words)] ?? words.map(quoteWord).join(" ");
 }
 
 /** The quotes that are open at a position: `'`, `"`, or nothing. */

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { parseEnv } from "node:util";
 import { decodeText } from "@mesh/text";
@@ -63,9 +63,10 @@ function addCompose(group: Command, surroundings: Surroundings): void {
     .addHelpText("after", composeExamples)
     .action(async (file: string, flags: ImportFlags, command: Command) => {
       const context = contextOf(command, surroundings);
-      const { importCompose, reportImport } = await load();
+      const { checkMentioned, importCompose, reportImport } = await load();
       const options = await ofeliaOptionsOf(flags, surroundings);
       const { text, compose, ...location } = await readCompose(file, surroundings);
+      checkMentioned(options, text);
       const imported = importCompose(compose, { ...options, ...location });
       await reportImport(context, flags, { ...imported, file, text, before: "OFELIA START" });
     });
@@ -79,13 +80,14 @@ function addOfelia(group: Command, surroundings: Surroundings): void {
     .addHelpText("after", ofeliaExamples)
     .action(async (file: string, flags: ImportFlags, command: Command) => {
       const context = contextOf(command, surroundings);
-      const { importOfelia, reportImport } = await load();
+      const { checkMentioned, importOfelia, reportImport } = await load();
       if (file === "-" && flags.compose === "-") {
         throw badInput("usage.file", "only one file can be standard input", "name the INI file");
       }
       const options = await ofeliaOptionsOf(flags, surroundings);
       const text = await readSource(file, "ofelia", surroundings);
       const beside = flags.compose ? await readCompose(flags.compose, surroundings) : undefined;
+      checkMentioned(options, `${text}\n${beside?.text}`);
       const imported = importOfelia(text, beside?.compose, { ...options, ...beside });
       await reportImport(context, flags, { ...imported, file, text, before: "OFELIA START" });
     });
@@ -102,11 +104,13 @@ function addKubernetes(group: Command, surroundings: Surroundings): void {
     .addHelpText("after", kubernetesExamples)
     .action(async (files: string[], flags: ImportFlags, command: Command) => {
       const context = contextOf(command, surroundings);
-      const { importKubernetes, parseImportOptions, readYaml, reportImport } = await load();
+      const { checkMentioned, importKubernetes, parseImportOptions, readYaml, reportImport } =
+        await load();
       const options = parseImportOptions(flags, surroundings);
       const documents: unknown[] = [];
       for (const file of files)
         documents.push(...readYaml(await readSource(file, "kubernetes", surroundings), file));
+      checkMentioned(options, JSON.stringify(documents));
       // A namespace from the context says where to apply, and selects nothing.
       const { namespace } = command.optsWithGlobals<{ namespace?: string }>();
       const entries = importKubernetes(documents, { ...options, namespace });
@@ -142,7 +146,8 @@ async function readCompose(file: string, surroundings: Surroundings) {
     file === "-" ? undefined : dirname(resolve(surroundings.workingDirectory, file));
   const readVariables = (name: string): Record<string, string> | undefined => {
     const path = directory && resolve(directory, name);
-    if (path === undefined || !existsSync(path)) return undefined;
+    if (path === undefined || !statSync(path, { throwIfNoEntry: false })?.isFile())
+      return undefined;
     const content = decodeText(readFileSync(path), path, (...words) =>
       badInput("usage.encoding", ...words),
     );
@@ -186,7 +191,11 @@ function withCommon(command: Command): Command {
     .option("--into <folder>", "write a file for each manifest instead of printing them")
     .option("--count <n>", "number of upcoming start times to compare, 0 to 1000", "3")
     .option("--run-as <uid:gid>", "the ids of a user for whom the source gives none")
-    .option("--env <name=value>", "a variable that the source lacks; may be repeated", several)
+    .option(
+      "--env <name=value>",
+      "the value of a variable that the source uses; may be repeated",
+      several,
+    )
     .option(
       "--accept <what>",
       "a reported difference that does not matter; may be repeated",
