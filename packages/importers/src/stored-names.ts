@@ -147,7 +147,7 @@ function mayReplace(own: Identified, other: Identified): boolean {
 function notesOfPair(own: Identified, other: Identified): readonly string[] {
   const name = `cronjob/${other.name}`;
   const isMoved = own.line !== undefined && own.time !== other.time;
-  const moved = `${name} moves from ${other.time} to ${own.time}; to keep both, import them together`;
+  const moved = `${name} moves from ${other.time} to ${own.time}; import both to keep both`;
   return [
     ...(own.name === other.name ? [] : [`cronjob/${own.name} keeps its earlier name, ${name}`]),
     ...(isMoved ? [moved] : []),

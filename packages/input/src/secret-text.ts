@@ -45,7 +45,7 @@ const SWITCH = /^(?:[01]|true|false|yes|no|on|off)$/i;
 /** Whether a variable's name or value suggests a secret. A switch such as `USE_TOKEN=1` is none. */
 export function isSecretVariable(name: string, value: string): boolean {
   if (SWITCH.test(value)) return false;
-  // No shell reads a variable's value, so a `$` begins a reference only before a capital or bracket.
+  // No shell reads a variable's value, so `$` begins a reference only before capitals or a bracket.
   const isPath = PATH.test(value) && !/^[\w/+]{40}$/.test(value);
   const isReference = isPath || /^(?:\$(?:[{(]|[A-Z_\d]+$)|[`\0]|$)/.test(value);
   return (SECRET_NAME.test(name) && !isReference) || hideSecrets(value).names.length > 0;

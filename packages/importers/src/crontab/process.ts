@@ -118,7 +118,8 @@ const OWN_HOME = [
 const LOCAL_DATE = anyOf(`${program("date")}(?!\\s+(?:-u|--utc|\\+%s))`);
 /** Without its zone data, `date` silently shows UTC. */
 const ZONE_CHECK =
-  '[ -e "/usr/share/zoneinfo/$TZ" ] || { echo "mesh: the image lacks tzdata for $TZ" >&2; exit 1; }';
+  '[ -e "/usr/share/zoneinfo/$TZ" ] ||\n' +
+  '  { echo "mesh: the image lacks tzdata for $TZ" >&2; exit 1; }';
 
 function withInput({ command, input }: CronCommand): string {
   if (input === undefined) return command;

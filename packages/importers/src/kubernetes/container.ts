@@ -122,8 +122,11 @@ function accountOf(named: Work["user"], storage: Storage, subject: Subject): Wor
 }
 
 /** A host name without a dot, in a URL, after an option or in a variable. */
-const SHORT_HOST =
-  /(?::\/\/(?:[^\s/@]{0,200}@)?|\s(?:-h|--host)[\s=]+|HOST\w{0,40}=)(?!localhost)([a-z][a-z\d-]*)(?=[\s:/"']|$)(?![^\s/]{0,200}@)/g;
+const SHORT_HOST = new RegExp(
+  String.raw`(?:://(?:[^\s/@]{0,200}@)?|\s(?:-h|--host)[\s=]+|HOST\w{0,40}=)` +
+    String.raw`(?!localhost)([a-z][a-z\d-]*)(?=[\s:/"']|$)(?![^\s/]{0,200}@)`,
+  "g",
+);
 
 /** Leaves out work that names what exists only inside a cluster. A short name may exist here. */
 function checkCluster(texts: readonly string[], container: FieldReader, draft: Draft): void {

@@ -109,9 +109,10 @@ function readSource(name: string, from: FieldReader, subject: Subject): Variable
     (config && data?.get(config.key)) ??
     (field === "metadata.namespace" ? namespace : own && variableReference(own));
   if (value !== undefined || (config?.isOptional && data !== undefined)) return value;
+  const origin = config ? `the ConfigMap ${config.object}` : "the cluster";
   leaveOutAt(draft, from.path, {
     code: CODE,
-    message: `${name} has its value from ${config ? `the ConfigMap ${config.object}` : "the cluster"}`,
+    message: `${name} has its value from ${origin}`,
     help: config ? "import that ConfigMap too, or give the value" : "give its value",
     options: [`--env ${name}=<value>`],
     ...(config?.isOptional && { accept: name }),

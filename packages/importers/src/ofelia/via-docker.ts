@@ -51,13 +51,18 @@ function dockerCommand(
     const [entrypoint, ...first] = wordsOf(take("entrypoint")) ?? [];
     const pull = take("pull");
     return [
-      ...["docker", "run", "--rm", ...common],
+      "docker",
+      "run",
+      "--rm",
+      ...common,
       ...option("pull", pull === "always" || flagOf(pull) ? "always" : undefined),
       ...["volume", "volumes-from", "network", "hostname"].flatMap((name) =>
         option(name, jsonOr(take(name))),
       ),
       ...option("entrypoint", entrypoint),
-      ...[take("image") ?? "", ...first, ...words],
+      take("image") ?? "",
+      ...first,
+      ...words,
     ];
   }
   const given = take("container");

@@ -4,8 +4,11 @@ import { anyOf, MAX_COMMAND, OPTIONS, program, programsOf } from "./programs.ts"
 
 /** Paths that mean the same in each container, and folders of programs. */
 const EVERYWHERE = /^\/(?:dev|proc|(?:usr\/(?:local\/)?)?s?bin)(?:\/|$)/;
-const PATH =
-  /(?:(?:^|[\s=;&|(<>"'`,@])|(?<=^|[\s=]\/\S*):|\s-[a-zA-Z]+)(\/(?!\/)[\p{L}\p{N}_.@+/-]*)(?=(.?))/gu;
+const PATH = new RegExp(
+  String.raw`(?:^|[\s=;&|(<>"'\x60,@]|(?<=[\s=]/\S{0,200}):|\s-[a-zA-Z]+)` +
+    String.raw`(/(?!/)[\p{L}\p{N}_.@+/-]*)(?=(.?))`,
+  "gu",
+);
 
 /**
  * The absolute paths of the data that a command names. Its programs and scripts are not among

@@ -65,6 +65,8 @@ export function readCharacters(script: string): readonly Character[] {
     const top = open.at(-1);
     characters.push({ at, text, depth: open.length, quote: top === "'" || top === '"' ? top : "" });
   };
+  const isAfterDollar = (at: number): boolean =>
+    script[at - 1] === "$" && characters.at(-1)?.at === at - 1;
   for (let at = 0; at < script.length; at++) {
     const [sign, next = ""] = [script[at] as string, script[at + 1]];
     const top = open.at(-1);
@@ -78,7 +80,7 @@ export function readCharacters(script: string): readonly Character[] {
     } else if (sign === '"' || (sign === "'" && top !== '"')) {
       add(at, "");
       open.push(sign);
-    } else if (sign === "`" || (sign === "(" && (top !== '"' || script[at - 1] === "$"))) {
+    } else if (sign === "`" || (sign === "(" && (top !== '"' || isAfterDollar(at)))) {
       add(at, undefined);
       open.push(sign === "(" ? ")" : sign);
     } else if (sign === "#" && top === undefined && /^\s?$/.test(script[at - 1] ?? "")) {
