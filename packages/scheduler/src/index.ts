@@ -41,6 +41,7 @@ export {
   isCallError,
   isStoreError,
   PermanentError,
+  StepTimeoutError,
   StoreError,
 } from "./model/errors.ts";
 export type { SchedulerEvent } from "./model/events.ts";
@@ -56,6 +57,7 @@ export type {
   Middleware,
   RegisterOptions,
   Snoozed,
+  StepContext,
   StepOptions,
   SucceededAttempt,
   WorkContext,

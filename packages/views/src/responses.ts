@@ -239,7 +239,7 @@ export interface StepRow {
   readonly result?: unknown;
 }
 
-/** A wait that a Job has begun: for children, a message or the time of a delayed step. */
+/** A wait that a Job has begun: for children, a message, or the time of a step or its retry. */
 export interface WaitRow extends Pick<StepRow, "kind" | "label"> {
   readonly since: At;
   /** The timeout of a message, or the time of a step. */
@@ -247,6 +247,8 @@ export interface WaitRow extends Pick<StepRow, "kind" | "label"> {
   /** When the handler got the message or its timeout, or the step finished. */
   readonly endedAt?: At | undefined;
   readonly hasTimedOut?: boolean | undefined;
+  /** For a step with retries: the try that failed at `since`. `until` is absent after the last. */
+  readonly failedTry?: { readonly number: number; readonly message: string } | undefined;
   /** The number of children. */
   readonly count?: number | undefined;
   /** Whether the Job is suspended for it now. Of several delayed steps, only the next one is. */

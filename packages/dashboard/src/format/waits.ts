@@ -1,11 +1,17 @@
 import { formatCount, type WaitRow } from "@mesh/views";
 import { occurrenceTime } from "./times.ts";
 
-/** A wait in one sentence, with local times. Its label is the user's text, and stays as it is. */
+/** A wait in words, with local times. Its label is the user's text, and stays as it is. */
 export function describeWait(wait: WaitRow, now: number): string {
   const { kind, label, count = 0, until, endedAt, isCurrent } = wait;
   const time = (at: string): string => occurrenceTime(Date.parse(at), now, true);
   const verb = isCurrent ? "It is waiting" : "It waited";
+  if (wait.failedTry) {
+    const { number, message } = wait.failedTry;
+    const failure = `Try ${formatCount(number)} of the step "${label}" failed: ${message}`;
+    if (until === undefined) return `${failure}. That was its last try.`;
+    return `${failure}. The next try ${isCurrent ? "is" : "was"} due at ${time(until)}.`;
+  }
   switch (kind) {
     case "children": {
       const children = count === 1 ? "child" : `${formatCount(count)} children`;

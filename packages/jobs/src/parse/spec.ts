@@ -63,7 +63,9 @@ export function fillSpec(spec: unknown, { nameInUse }: { nameInUse: boolean }): 
 export const isPolicyField = (name: string): boolean => Object.hasOwn(policyFields, name);
 
 /** The checks for the fields that decide a retry. */
-export function shapesOfRetries(): Readonly<Record<string, Check>> & { failurePolicy: Check } {
+export function shapesOfRetries(): Readonly<
+  Record<"backoffLimit" | "backoff" | "activeDeadlineSeconds" | "failurePolicy", Check>
+> {
   const count = wholeNumber(0, MAX_RETRIES);
   return {
     backoffLimit: count,

@@ -3,7 +3,7 @@ import { type Instant, isPlainMap, mapOf } from "@mesh/input";
 import { currentTask, isLastAttempt } from "@mesh/jobs";
 import type { AttemptEnding } from "../jobs/transitions.ts";
 import { earliest } from "../model/collections.ts";
-import type { JobContext, Snoozed } from "../model/handler.ts";
+import type { JobContext, Snoozed, StepContext, StepOptions } from "../model/handler.ts";
 import type { EnqueueOptions, HandlerContext } from "../model/handler-context.ts";
 import { decodeInput } from "../model/input.ts";
 import { factsOf, readJob, type WorkSpec } from "../model/job-state.ts";
@@ -62,7 +62,8 @@ function functionsOf(handle: ContextHandle): Functions {
     return handle.tools;
   };
   return {
-    step: (name, run, options) => tools().calls.step(name, run, options),
+    step: (name: string, run: (context: StepContext) => unknown, options?: StepOptions) =>
+      tools().calls.step(name, run, options),
     children: (name, jobs, options) => tools().calls.children(name, jobs, options),
     receive: (name, options) => tools().calls.receive(name, options),
     enqueue: (job, options) => enqueueFrom(handle, "enqueue", job, options),

@@ -4,7 +4,7 @@ import type { JobWaitFor } from "@mesh/jobs";
 import type { WaitRow } from "@mesh/views";
 import { groupBy } from "../model/collections.ts";
 import { isCredential } from "../model/credentials.ts";
-import { BOOKKEEPING, type Created } from "../model/journal-entries.ts";
+import { BOOKKEEPING, type Created, type Tries } from "../model/journal-entries.ts";
 import { dueAtOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import { LABEL_LENGTH, labelOf } from "../model/stored-names.ts";
@@ -13,6 +13,7 @@ import { isRealTime, waitingSince, waitsOf } from "../model/waits.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
 
 const DUE = / \(due [\w-]{16}\)$/;
+const TRIES = / \(tries [\w-]{16}\)$/;
 const SUFFIXES = /(?: \(key [\w-]{16}\))?(?: \((children|message)\))?$/;
 /** What is left of a key's hash in the name of a due time, which is cut. */
 const CUT_HASH = / \(key [\w-]{0,16}(?:\)(?: \(?[a-z]*)?)?$/;
@@ -89,6 +90,7 @@ export function waitRowsOf(
     if (entry.kind !== "step") return [];
     const call = byName.get(entry.name);
     if (call?.kind === "children") return childrenRows(call, suspension);
+    if (TRIES.test(entry.name)) return tryRows(entry, suspension);
     if (!DUE.test(entry.name)) return [];
     const name = entry.name.replace(DUE, "");
     const end = byLabel.get(name)?.find(({ at }) => at >= entry.at);
@@ -103,6 +105,22 @@ function childrenRows({ label, at, result }: StoredCall, { waits }: Suspension):
   if (count === 0) return [];
   const isCurrent = waits.some((wait) => wait.kind === "children" && wait.call === call);
   return [{ kind: "children", label, count, since: iso(at), isCurrent }];
+}
+
+/** A row for each failed try of a step that is still stored. */
+function tryRows({ value }: JobDataEntry, suspension: Suspension): WaitRow[] {
+  const { step, failures, latest } = decodeOutcome(value).value as Tries;
+  return latest.map(({ at, message, retryAt }, index) => {
+    const later = latest.length - 1 - index;
+    return {
+      kind: "step",
+      label: parseName(step).label,
+      since: iso(at),
+      until: retryAt === undefined ? undefined : iso(retryAt),
+      failedTry: { number: failures - later, message },
+      isCurrent: later === 0 && retryAt !== undefined && retryAt === suspension.until,
+    };
+  });
 }
 
 /** The wait that a due time belongs to: a `receive` or a delayed step. */

@@ -135,3 +135,9 @@ export function isPermanentError(error: unknown): boolean {
     return false;
   }
 }
+
+/** Thrown by a step whose function has not finished within its `timeoutSeconds`. */
+export class StepTimeoutError extends Error {
+  override name = "StepTimeoutError";
+  readonly code = "stepTimeout";
+}

@@ -10,7 +10,7 @@ import type {
   WithWork,
   Work,
 } from "./enqueued-job.ts";
-import type { JobContext, Snoozed } from "./handler.ts";
+import type { JobContext, Snoozed, StepContext, StepOptions } from "./handler.ts";
 import type { Stored } from "./values.ts";
 
 // Programs build a `JobContext` to test their handlers, so it can gain no required field. Handlers
@@ -22,6 +22,13 @@ export interface HandlerContext<Input = unknown> extends JobContext<Input> {
   readonly id: string;
   /** How often the Job has returned `snooze`, since its creation or its last `retry`. */
   readonly snoozes: number;
+  /** The `step` of every context. With `timeoutSeconds`, its function gets a signal. */
+  readonly step: (<T>(
+    name: string,
+    run: (context: StepContext) => T,
+    options: StepOptions & { readonly timeoutSeconds: number },
+  ) => Promise<Stored<Exclude<Awaited<T>, Snoozed>>>) &
+    JobContext["step"];
   /** Enqueues an independent Job, by default in this namespace. Only a step prevents repeats. */
   readonly enqueue: <W extends Work>(
     job: WithWork<EnqueuedJob, W>,

@@ -1,5 +1,5 @@
 import type { FlowLimits } from "@mesh/concurrency";
-import type { JobReason } from "@mesh/jobs";
+import type { JobPolicy, JobReason } from "@mesh/jobs";
 import type { WorkSpec } from "./job-state.ts";
 import type { JobRecord } from "./records.ts";
 import type { Stored } from "./values.ts";
@@ -84,6 +84,18 @@ export interface StepOptions {
   readonly delaySeconds?: number | undefined;
   /** Instead of `delaySeconds`: snoozes the Job until this instant, given as for `enqueue`. */
   readonly startAt?: Date | number | string | undefined;
+  /** Fails a try that takes longer with a `StepTimeoutError`, and ignores its late result. */
+  readonly timeoutSeconds?: number | undefined;
+  /** How often the step is tried again before it throws, as for a Job. The Job's are not used. */
+  readonly backoffLimit?: number | undefined;
+  /** The delay before each retry, as for a Job. The Job holds no slot meanwhile. */
+  readonly backoff?: JobPolicy["backoff"];
+}
+
+/** The argument of the function of a step that has `timeoutSeconds`. */
+export interface StepContext {
+  /** Aborts at the step's timeout, and whenever the Job's own signal does. */
+  readonly signal: AbortSignal;
 }
 
 /** The argument of `complete`. */

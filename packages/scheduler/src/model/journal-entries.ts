@@ -8,10 +8,10 @@ import { storedName } from "./stored-names.ts";
 import type { Outcome } from "./values.ts";
 
 /**
- * Matches the names of internal journal entries (due times, race winners, errors), which are not
- * steps.
+ * Matches the names of internal journal entries (due times, race winners, errors, tries),
+ * which are not steps.
  */
-export const BOOKKEEPING = / \((due|race|error) [\w-]{16}\)$/;
+export const BOOKKEEPING = / \((due|race|error|tries) [\w-]{16}\)$/;
 
 /**
  * Where the outcome of a call stands among the handler's other outcomes, so a replay keeps the
@@ -55,12 +55,28 @@ export interface Entry extends Outcome {
   readonly position: Position;
   /** Absent up to format 8. The origin of a due time also names its call. */
   readonly origin?: Origin & { readonly call?: string };
-  /** For a due time: the `restartCount` of the attempt that stored it. */
+  /** For a due time or tries: the `Round` of the attempt that stored it. */
   readonly restartCount?: number;
+  readonly snoozes?: number;
   /** For a call of `children`: the fingerprints of its Jobs. */
   readonly items?: string;
   /** In format 8, the parts of a step's result that JSON could not store. */
   readonly losses?: readonly (Loss & { readonly isUsable?: true })[];
+}
+
+/** What a step with retries stores after each failed try, in place of what it stored before. */
+export interface Tries {
+  /** The stored name of the step. */
+  readonly step: string;
+  /** Which call with this name has made the tries, from 0. A handler may repeat a failed step. */
+  readonly repeat: number;
+  readonly failures: number;
+  /** The latest failed tries, oldest first. Only a last one has no `retryAt`. */
+  readonly latest: readonly {
+    readonly at: Instant;
+    readonly message: string;
+    readonly retryAt?: Instant | undefined;
+  }[];
 }
 
 /** What the step of a `children` call stores about the children that it has created. */

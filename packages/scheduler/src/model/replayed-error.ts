@@ -3,7 +3,7 @@
 
 import { JobSpecError } from "@mesh/jobs";
 import { isPrivateField, OMITTED, withoutCredentials } from "./credentials.ts";
-import { ChildFailedError, PermanentError, StoreError } from "./errors.ts";
+import { ChildFailedError, PermanentError, StepTimeoutError, StoreError } from "./errors.ts";
 import { type ErrorClass, onInstanceTest } from "./instance-tests.ts";
 import { fieldOf, headlineOf } from "./thrown.ts";
 
@@ -52,7 +52,7 @@ const BUILT_IN: readonly ErrorClass[] = [
   URIError,
 ];
 /** Mesh's classes by their stored names, because a minifier changes those of the classes. */
-const OWN = { ChildFailedError, JobSpecError, PermanentError, StoreError };
+const OWN = { ChildFailedError, JobSpecError, PermanentError, StepTimeoutError, StoreError };
 
 /** The classes that can be replayed, by their stored names. */
 export type ErrorClasses = ReadonlyMap<string, ErrorClass>;

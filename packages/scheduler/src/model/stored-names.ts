@@ -7,7 +7,7 @@ export const LABEL_LENGTH = 160;
 
 /** A readable name that only these parts have. It is stored, so its derivation must not change. */
 export function storedName(
-  kind: "key" | "due" | "race" | "error",
+  kind: "key" | "due" | "race" | "error" | "tries",
   ...parts: readonly string[]
 ): string {
   const hash = createHash("sha256").update(JSON.stringify(parts)).digest("base64url");

@@ -253,7 +253,7 @@ async function startEarliest(state: CallState): Promise<void> {
   const horizon = working.length > 0 ? poll.now - loop.lagMs : Infinity;
   // A delayed step wins its race by starting, so its rivals must not start. For a call that was
   // already overdue when the handler reached it, this also holds through a nested `Promise.all`.
-  const started = working.filter(({ condition }) => condition);
+  const started = working.filter(({ condition }) => condition && !condition.isRetry);
   const won = new Set(started.flatMap(({ node }) => racesOf(node)));
   const entered = new Set(started.flatMap(({ node }) => racesOf(node, true)));
   const hasRival = ({ node, condition }: PendingCall, at: Instant): boolean => {

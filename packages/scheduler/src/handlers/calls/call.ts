@@ -14,8 +14,10 @@ export interface Call {
   readonly key: string | undefined;
   /** The name under which the call's outcome is stored. */
   readonly stored: string;
-  /** Whether the call can make the Job wait. False for a step without a delay. */
+  /** Whether the call can make the Job wait. False for a step without a delay or retries. */
   readonly mayWait: boolean;
+  /** Whether it is a step without a delay, whose first try starts as soon as it is reached. */
+  readonly isImmediate?: boolean;
   /**
    * Looks the call up in the journal. Returns its stored outcome, the work to run now, or the
    * condition to wait for. With `isHeld`, it has no effect until that condition is checked.
@@ -42,8 +44,15 @@ export interface CallControl {
    * certain. An error that is thrown earlier counts as the failure of the call.
    */
   end(): Position;
-  /** Runs the user's function of a step, and tracks what it awaits. */
-  enter(run: () => unknown): Promise<unknown>;
+  /**
+   * Runs the user's function of a step, and tracks what it awaits. Once `timeout` aborts, it
+   * rejects with that reason, and the function can make no further call.
+   */
+  enter(run: () => unknown, timeout?: AbortSignal): Promise<unknown>;
+  /** Whether an error of that function is its own, and not the end of the handler's execution. */
+  isOwnFailure(error: unknown): boolean;
+  /** Continues the call after its function has failed with `error`, once the condition is met. */
+  retry(error: unknown, condition: Condition): Promise<unknown>;
 }
 
 export interface Condition {
@@ -51,6 +60,8 @@ export interface Condition {
   readonly since: Instant;
   /** The latest time at which the condition is met, such as a timeout, if there is one. */
   readonly until?: Instant;
+  /** Set for the backoff of a step. Unlike a delayed step, a retry wins no race by starting. */
+  readonly isRetry?: boolean;
   /** Conditions that are checked together get the same `poll`, and can share a read. */
   check(poll: Poll): Promise<Met | Unmet>;
   /**

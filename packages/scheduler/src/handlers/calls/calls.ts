@@ -1,6 +1,7 @@
 // The entry point of this folder: `step`, `children` and `receive` for one execution of a handler.
 
 import { currentTask } from "@mesh/jobs";
+import type { StepContext, StepOptions } from "../../model/handler.ts";
 import type { HandlerContext } from "../../model/handler-context.ts";
 import { isInHandler, isInStep } from "../../model/handler-frame.ts";
 import { readJob } from "../../model/job-state.ts";
@@ -61,7 +62,8 @@ function hasWaited(record: JobRecord): boolean {
   return waits !== undefined || isDelayed || reason === NOT_WATCHED;
 }
 
-export interface Calls extends Pick<HandlerContext, "step" | "children" | "receive"> {
+export interface Calls extends Pick<HandlerContext, "children" | "receive"> {
+  step(name: string, run: (context: StepContext) => unknown, options?: StepOptions): Promise<never>;
   /**
    * Whether a wait or a `fatal` error has interrupted the handler. Every further call then throws,
    * so that a `catch` block cannot run a step.
@@ -95,6 +97,7 @@ export function callsOf(given: Omit<CallState, "outcomes" | "loop" | "phase">): 
       unmade: new Set(),
       rejections: rejectionsOf(),
       count: 0,
+      retries: 0,
       lastOrder: 0,
       storedOrder: 0,
     },

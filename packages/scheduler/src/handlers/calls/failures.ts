@@ -117,6 +117,20 @@ export function failuresOf(
       unasked.delete(`${repeat} ${name}`);
       return { position: failure.position, read: () => Promise.reject(restore(failure)) };
     },
+    /** How many calls with this name came before the latest one. */
+    repeatOf: ({ stored: name }: Call): number => repeats.get(name) ?? 0,
+    /** Forgets the failures inside a step that caused its `error`, so that its retry repeats them. */
+    forgetNested(error: unknown): void {
+      const causes = causesOf(error);
+      for (const list of [saved, unsaved]) {
+        for (const one of list.filter(({ isOuter }) => !isOuter)) {
+          if (!thrown.has(orderOf(one)) || !causes.has(thrown.get(orderOf(one)))) continue;
+          list.splice(list.indexOf(one), 1);
+          if (list === saved) toForget.push(orderOf(one));
+          repeats.set(one.stored, one.repeat - 1);
+        }
+      }
+    },
     /** Records an error that a call throws. With `origin`, it is a new failure, to be stored. */
     add({ stored: call, name }: Call, position: Position, error: unknown, origin?: Origin): void {
       thrown.set(position.order, error);

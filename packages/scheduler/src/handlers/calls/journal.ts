@@ -59,6 +59,8 @@ export interface Journal {
 export interface CallJournal extends Journal {
   /** Whether a failure or a timeout stays, although a person has retried the Job. */
   isFinal(order: number): boolean;
+  /** Which call with its name this is, from 0. A handler may repeat a failed call. */
+  readonly repeat: number;
 }
 
 export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
@@ -126,13 +128,13 @@ export function callJournalOf(
   journal: Journal,
   call: string,
   origin: Origin,
-  isFinal: CallJournal["isFinal"],
+  failures: Pick<CallJournal, "isFinal" | "repeat">,
 ): CallJournal {
   const save: Journal["save"] = (name, json, fields, write) => {
     const ofDue = name !== call && { ...roundOf(stateOf(handle)), origin: { ...origin, call } };
     return journal.save(name, json, { ...fields, origin, ...ofDue }, write);
   };
-  return { ...journal, save, isFinal };
+  return { ...journal, save, ...failures };
 }
 
 /** The time that a call waits for. Once stored, it holds even if a replay computes another time. */

@@ -8,6 +8,7 @@ import type { Position, StoredCall } from "../../model/journal-entries.ts";
 import { inScope, unseen } from "../../model/neutral-context.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import { isFatal, SNOOZE, stateOf } from "../attempt/attempt.ts";
+import { rateLimitOf } from "../attempt/rate-limit.ts";
 import { callsIn, isInLoser, isRace, plainAwaitsIn, racesOf, useOf } from "./awaits.ts";
 import { type Call, type CallControl, type Condition, RANK, type Ready } from "./call.ts";
 import {
@@ -29,7 +30,7 @@ import {
 } from "./call-state.ts";
 import { type Failures, failuresOf } from "./failures.ts";
 import { callJournalOf, type Journal, loadJournal } from "./journal.ts";
-import { newNode, newScope } from "./promise-graph.ts";
+import { newNode, newScope, type Scope } from "./promise-graph.ts";
 import { detourOf, isOvertaken, originOf } from "./replay.ts";
 import { followUnwinding, handled, isUnwinding, markHandled, nextTurn } from "./unwinding.ts";
 
@@ -47,8 +48,12 @@ export function begin(state: CallState, call: Call): Promise<unknown> {
     if (!state.hasReturned) throw new Error(`${step} did not start: its attempt has ended`);
     throw new PermanentError(`${step} was called after the handler had returned: await it`);
   }
+  const timeout = watcher.currentScope()?.timeout;
+  if (timeout !== undefined) return handled(Promise.reject(timeout));
   const earlier = made.get(call.stored);
   if (earlier) {
+    // The retry of a step makes the calls of its earlier try again.
+    if (isNested && earlier.item.retries < outcomes.retries) return earlier.promise;
     // A loop may repeat a wait that has lost a race. It then continues the same wait.
     const isLoser = pending.has(earlier.item.call) && useOf(earlier.item.node) === "dropped";
     if (call.key !== undefined || (call.mayWait && isLoser)) return earlier.promise;
@@ -75,6 +80,7 @@ export function begin(state: CallState, call: Call): Promise<unknown> {
     origin,
     index,
     madeAt: realTimers.now(),
+    retries: outcomes.retries,
     state: "opening",
   };
   outcomes.indexes.set(call.stored, index);
@@ -160,7 +166,8 @@ async function resultOf(state: CallState, item: PendingCall): Promise<unknown> {
     const detour = detourOf(state);
     if (detour) throw detour;
   }
-  const own = callJournalOf(state.handle, journal, call.stored, item.origin, failures.isFinal);
+  const history = { isFinal: failures.isFinal, repeat: failures.repeatOf(call) };
+  const own = callJournalOf(state.handle, journal, call.stored, item.origin, history);
   const found = replayed ?? (await call.open(own, mayBeInLoser(state, item)));
   if ("read" in found) {
     Object.assign(item, { state: "ending", position: found.position, isReplayed: true });
@@ -171,6 +178,16 @@ async function resultOf(state: CallState, item: PendingCall): Promise<unknown> {
   // Throw before a wait stores its due time, so that the time counts from a live attempt.
   outcomes.signal.throwIfAborted();
   if (entersUnseenRace(state)) suspend(state);
+  return runWhenReady(state, item, found);
+}
+
+/** Does the work of a call, or of a step's next try, once nothing holds it back. */
+async function runWhenReady(
+  state: CallState,
+  item: PendingCall,
+  found: Ready | Condition,
+): Promise<unknown> {
+  const [{ outcomes }, { call }] = [state, item];
   const isHeld = mayBeInLoser(state, item) || (state.loop.suspendedFor && !item.origin.isNested);
   const held = "run" in found && isHeld ? whenAwaited(found) : found;
   const ready = "check" in held ? await untilMet(state, item, held) : held;
@@ -178,7 +195,7 @@ async function resultOf(state: CallState, item: PendingCall): Promise<unknown> {
   if (isFatal(outcomes.late?.error)) throw outcomes.late?.error;
   if (mustHandOver(state, item))
     return (await untilMet(state, item, handOverOf(state))).run(controlOf(state, item));
-  outcomes.signal.throwIfAborted();
+  outcomes.signal?.throwIfAborted();
   // A step counts as following every outcome that the handler got before the step started.
   if (call.kind === "step") Object.assign(item.origin, { after: state.loop.lastHanded });
   if (item.state === "opening") item.state = "running";
@@ -195,7 +212,7 @@ async function resultOf(state: CallState, item: PendingCall): Promise<unknown> {
 function entersUnseenRace(state: CallState): boolean {
   if (state.watcher.graph.isComplete || !mayNeedHooks(state)) return false;
   const calls = pendingOf(state);
-  const areNew = calls.every((one) => one.state === "opening" && !one.call.mayWait);
+  const areNew = calls.every((one) => one.state === "opening" && one.call.isImmediate);
   return areNew && calls.some(({ node }) => racesOf(node).length > 0);
 }
 
@@ -301,14 +318,36 @@ function untilMet(state: CallState, item: PendingCall, condition: Condition): Pr
 function controlOf(state: CallState, item: PendingCall): CallControl {
   return {
     end: () => end(state, item),
-    async enter(body) {
-      item.scope = newScope(state.watcher.graph, true);
-      const value = await state.watcher.enter(() => asMeshStep(body), item.scope);
+    async enter(body, timeout) {
+      const scope = newScope(state.watcher.graph, true);
+      item.scope = scope;
+      const running = state.watcher.enter(() => asMeshStep(body), scope);
+      const value = await (timeout ? untilTimeout(running, timeout, scope) : running);
       // If the step caught the snooze error of a wait, its return value must not be stored as a
       // result.
       return hasGotSuspension(state, item) ? SNOOZE : value;
     },
+    isOwnFailure: (error) =>
+      error !== SNOOZE &&
+      !(isFatal(error) || rateLimitOf(error) || hasGotSuspension(state, item)) &&
+      !state.outcomes.signal?.aborted &&
+      !state.isCompleting(),
+    retry(error, condition) {
+      state.outcomes.retries += 1;
+      state.outcomes.failures?.forgetNested(error);
+      return runWhenReady(state, item, condition);
+    },
   };
+}
+
+function untilTimeout(running: Promise<unknown>, timeout: AbortSignal, scope: Scope) {
+  return new Promise((resolve, reject) => {
+    running.then(resolve, reject);
+    timeout.addEventListener("abort", () => {
+      scope.timeout = timeout.reason;
+      reject(timeout.reason);
+    });
+  });
 }
 
 function hasGotSuspension({ loop }: CallState, item: PendingCall): boolean {

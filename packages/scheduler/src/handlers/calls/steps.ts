@@ -1,24 +1,26 @@
-import { type Instant, mapOf, quote } from "@mesh/input";
+import { type Check, type Instant, mapOf, quote } from "@mesh/input";
+import { shapesOfRetries } from "@mesh/jobs/internal";
 import { decodeValue } from "../../model/encoder.ts";
 import { PermanentError } from "../../model/errors.ts";
-import type { StepOptions } from "../../model/handler.ts";
+import type { StepContext, StepOptions } from "../../model/handler.ts";
 import { callName, type Entry, withLosses } from "../../model/journal-entries.ts";
 import { decodeOutcome, encodeOutcome } from "../../model/values.ts";
 import { duration, oneStart, startAtOf } from "../../validation/durations.ts";
 import { anyValue, check } from "../../validation/input.ts";
 import { fatal, SNOOZE } from "../attempt/attempt.ts";
 import { currentTime } from "../attempt/outage.ts";
-import { type Call, checkCallName, RANK, type Ready } from "./call.ts";
+import { type Call, type Condition, checkCallName, RANK, type Ready } from "./call.ts";
 import type { CallState } from "./call-state.ts";
 import { dueTime } from "./journal.ts";
+import { type NextTry, runOnce, triesOf } from "./tries.ts";
 
 const MAX_STEP_BYTES = 8 * 2 ** 20;
 
-/** The call for `step`. It runs `body`, after waiting for the due time if the step is delayed. */
+/** The call for `step`. It runs `body` when that is due: after a delay, and after each backoff. */
 export function stepCall(
   { handle, isCompleting }: CallState,
   name: string,
-  body: () => unknown,
+  body: (context: StepContext) => unknown,
   options: StepOptions = {},
 ): Call {
   checkCallName("step", name, options);
@@ -27,7 +29,7 @@ export function stepCall(
   }
   const { key, delaySeconds, startAt } = options;
   const stored = callName("step", name, key);
-  const mayWait = (delaySeconds ?? startAt) !== undefined;
+  const isImmediate = (delaySeconds ?? startAt) === undefined;
   const subject = `the result of the step ${quote(name)}`;
   const resultOf = ({ error, losses, origin, ...encoded }: Partial<Entry>): unknown => {
     if (error === undefined) return decodeValue(withLosses(encoded, losses), subject);
@@ -41,50 +43,82 @@ export function stepCall(
     name,
     key,
     stored,
-    mayWait,
+    mayWait: !isImmediate || hasRetries(options),
+    isImmediate,
     async open(journal) {
       const entry = journal.get(stored);
       if (entry) return { position: entry.position, read: () => resultOf(entry) };
-      const run: Ready["run"] = async ({ enter, end }) => {
-        const value = await enter(body);
+      checkOptions(name, options, [optionsShape]);
+      const tries = hasRetries(options) ? triesOf(handle, journal, stored, options) : undefined;
+      const run: Ready["run"] = async (control) => {
+        let value: unknown;
+        try {
+          value = await runOnce(handle, control, { name, body, options });
+        } catch (error) {
+          const next = tries && control.isOwnFailure(error) && (await tries.countFailure(error));
+          if (!next) throw error;
+          return control.retry(error, whenDue(next, run));
+        }
         if (value === SNOOZE) throw value;
         const encoded = encodeOutcome(value, { maxBytes: MAX_STEP_BYTES, allowsLosses: true });
         const json = journal.admitResult(encoded);
-        const fields = { position: end() };
+        const fields = { position: control.end() };
         // After `complete`, store no step: the handler's transaction decides whether this work
         // counts.
         if (!isCompleting()) await journal.save(stored, json, fields);
         return resultOf(decodeOutcome(json));
       };
+      if (tries?.next) return whenDue(tries.next, run);
       const now = await currentTime(handle);
       const due = dueTime(journal, stored, now, () => requestedStart(name, options, now));
-      const { at, since, persist } = due;
       // Only a step without a delay runs at once. An overdue one is still checked, so it can lose a
       // race.
-      if (due.isNew && !mayWait) return { run };
-      return {
-        since,
-        until: at,
-        persist,
-        check: async (poll) => (at <= poll.now ? { at, rank: RANK.first, run } : { until: at }),
-      };
+      return due.isNew && isImmediate ? { run } : { ...whenDue(due, run), persist: due.persist };
     },
   };
 }
 
+const whenDue = ({ at, since, isRetry = false }: NextTry, run: Ready["run"]): Condition => ({
+  since,
+  until: at,
+  isRetry,
+  check: async (poll) => (at <= poll.now ? { at, rank: RANK.first, run } : { until: at }),
+});
+
+const hasRetries = (options: StepOptions): boolean =>
+  (options.backoffLimit ?? options.backoff) !== undefined && options.backoffLimit !== 0;
+
+const { backoffLimit, backoff } = /* @__PURE__ */ shapesOfRetries();
 const optionsShape = /* @__PURE__ */ mapOf(
   {},
-  { key: anyValue, delaySeconds: duration, startAt: anyValue },
+  {
+    key: anyValue,
+    delaySeconds: anyValue,
+    startAt: anyValue,
+    timeoutSeconds: duration,
+    backoffLimit,
+    backoff,
+  },
 );
+const delayShape = /* @__PURE__ */ mapOf({}, { delaySeconds: duration }, { open: true });
 
 /** When a step that is reached for the first time may start. Throws for invalid options. */
 function requestedStart(name: string, options: StepOptions, now: Instant): Instant {
+  checkOptions(name, options, [delayShape, oneStart]);
   try {
-    for (const shape of [optionsShape, oneStart]) {
-      check({ options }, mapOf({ options: shape }), "invalid options");
-    }
     return startAtOf(options, now) ?? now;
   } catch (error) {
-    throw new PermanentError(`the step ${quote(name)} cannot start: ${(error as Error).message}`);
+    throw cannotStart(name, error);
   }
 }
+
+function checkOptions(name: string, options: StepOptions, shapes: readonly Check[]): void {
+  try {
+    for (const shape of shapes) check({ options }, mapOf({ options: shape }), "invalid options");
+  } catch (error) {
+    throw cannotStart(name, error);
+  }
+}
+
+const cannotStart = (name: string, error: unknown): Error =>
+  new PermanentError(`the step ${quote(name)} cannot start: ${(error as Error).message}`);

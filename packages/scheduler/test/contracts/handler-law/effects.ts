@@ -1,6 +1,11 @@
-import { ChildFailedError, RateLimitError } from "../../../src/index.ts";
+import {
+  ChildFailedError,
+  RateLimitError,
+  type StepContext,
+  StepTimeoutError,
+} from "../../../src/index.ts";
 import type { Run } from "./oracle.ts";
-import { type Interruption, type Program, refusableSteps } from "./programs.ts";
+import { type Interruption, type Program, refusableSteps, type Step } from "./programs.ts";
 
 // Records the runs of steps and children, and interrupts the handler. An interruption takes no
 // virtual time, and a run that it may repeat is recorded once, so the oracle needs to know of none.
@@ -18,6 +23,9 @@ export interface EffectOptions {
   readonly takes?: () => unknown;
   readonly throws?: new (message: string) => Error;
   readonly isChild?: boolean;
+  readonly tries?: Step["tries"];
+  /** Set for a failed try that the handler never sees, because another follows. */
+  readonly isRetried?: boolean;
 }
 
 interface Effect extends Run, EffectOptions {
@@ -58,7 +66,7 @@ export function effectsOf(program: Program, host: Host) {
     if (next === undefined || host.ending() || points++ < next.after) return;
     // A failed step that no success has followed runs again, and may then lose a race that it won.
     const isSettled = runs.every(
-      ({ throws, isChild, isHandled }) => !throws || isChild || isHandled,
+      ({ throws, isChild, isRetried, isHandled }) => !throws || isChild || isRetried || isHandled,
     );
     if (["rateLimit", "retry"].includes(next.kind) && !(mayRefuse && isSettled)) return;
     planned.shift();
@@ -70,12 +78,24 @@ export function effectsOf(program: Program, host: Host) {
     if (next.kind === "retry") throw new Outage();
   };
 
+  /** Each try has a label of its own. The tries before it are those at an earlier time. */
+  const tryOf = (name: string, options: EffectOptions): EffectOptions & { label: string } => {
+    if (options.tries === undefined) return { ...options, label: name };
+    const { failures, by, backoffLimit } = options.tries;
+    const earlier = runs.filter(({ label, at }) => label.startsWith(`${name}/`) && at < host.now());
+    const index = earlier.length;
+    const throws = by === "TypeError" ? TypeError : StepTimeoutError;
+    const failure = index < failures && { throws, isRetried: index < backoffLimit };
+    return { ...failure, label: `${name}/${index}` };
+  };
+
   /** The function of a step or a child. */
-  const effect = (label: string, values: unknown, options: EffectOptions = {}) => {
+  const effect = (name: string, values: unknown, given: EffectOptions = {}) => {
     const seen = show(values);
     const caught = runs.filter(({ state }) => state === "caught");
     const received = runs.filter(({ state }) => state !== "inFlight");
-    return async (): Promise<string> => {
+    return async (context?: StepContext): Promise<string> => {
+      const { label, ...options } = tryOf(name, given);
       if (host.ending() === "loss") return label;
       if (!options.isChild) for (const run of caught) run.state = "final";
       point(`as ${label} starts`, refusable.includes(label.replace(/\..*/, "")));
@@ -89,6 +109,7 @@ export function effectsOf(program: Program, host: Host) {
         await run.takes();
         point(`as ${label} ends`);
       }
+      if (run.throws === StepTimeoutError) return afterTimeout(context as StepContext, label);
       if (run.throws && (isExcused || !earlier))
         throw Object.assign(new run.throws(label), { label });
       if (!options.isChild && !host.ending()) for (const run of received) run.isHandled = true;
@@ -110,6 +131,18 @@ export function effectsOf(program: Program, host: Host) {
   };
 
   return { runs: runs as readonly Run[], notes, point, effect, got };
+}
+
+/** Returns a result that comes too late, and gives the timeout the label of its try. */
+function afterTimeout({ signal }: StepContext, label: string): Promise<string> {
+  return new Promise((resolve) => {
+    signal.addEventListener("abort", () => {
+      // After another abort, the function hangs until its timeout.
+      if (!(signal.reason instanceof StepTimeoutError)) return;
+      Object.assign(signal.reason, { message: label, label });
+      resolve("late");
+    });
+  });
 }
 
 /** A value or an error in the notation of the oracle. */

@@ -8,6 +8,7 @@ import {
   PermanentError,
   type Scheduler,
   type SchedulerEvent,
+  StepTimeoutError,
 } from "../../../src/index.ts";
 import { createTestScheduler, memoryStore, type TestScheduler } from "../../../src/testing.ts";
 import { START } from "../../support/exchange.ts";
@@ -233,9 +234,9 @@ function workOf(program: Program, { effect, got }: Effects, host: Host) {
       const count = () => events++ === program.allowanceEndsAfter && useUpAllowance();
       const counted: typeof effect = (...given) => {
         const body = effect(...given);
-        return () => {
+        return (context) => {
           count();
-          return body();
+          return body(context);
         };
       };
       count();
@@ -255,7 +256,9 @@ function workOf(program: Program, { effect, got }: Effects, host: Host) {
       } catch (error) {
         lastEnd = { at: host.now(), error: show(error) };
         // Only an interruption is retried.
-        const isOwn = [TypeError, AggregateError].some((type) => error instanceof type);
+        const isOwn = [TypeError, AggregateError, StepTimeoutError].some(
+          (type) => error instanceof type,
+        );
         throw isOwn ? new PermanentError("the program has thrown", { cause: error }) : error;
       }
     };

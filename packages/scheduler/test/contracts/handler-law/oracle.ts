@@ -378,11 +378,22 @@ function runCall(world: World, call: Call, scope: Scope, settle: Settle): void {
 }
 
 function runStep(world: World, step: Step, scope: Scope, settle: Settle): void {
-  const { name, delay, startAt, throws } = step;
-  const [label, seen] = [name + scope.key, list(scope.seen)];
+  const { name, delay, startAt, tries } = step;
+  const seen = list(scope.seen);
   // A `PermanentError` that arrives after the handler has ended may still fail the Job.
-  const isOpen = (): boolean => throws === "PermanentError" && scope.isAbandoned();
+  const isOpen = (): boolean => step.throws === "PermanentError" && scope.isAbandoned();
+  const waitUntil = (dueAt: number): void =>
+    void world.waits.add({
+      groups: scope.groups,
+      lostAt: scope.lostAt,
+      scope,
+      eventAt: () => dueAt,
+      proceed,
+    });
+  let failures = 0;
   const proceed = (): void => {
+    const label = name + scope.key + (tries ? `/${failures}` : "");
+    const throws = tries && failures < tries.failures ? tries.by : step.throws;
     const mayBeCut = world.hasThrown ? () => true : scope.isInLostBranch;
     const at = world.now;
     // In a replay, a racing function's step starts after the stored outcomes, unless it is dropped.
@@ -391,7 +402,9 @@ function runStep(world: World, step: Step, scope: Scope, settle: Settle): void {
         ? at
         : scope.lostAt?.();
     world.runs.push({ label, at, seen, mayBeCut, isOpen, lostAt });
-    if (throws)
+    if (throws && tries && failures++ < tries.backoffLimit)
+      waitUntil(noteEvent(world, world.now + tries.backoff));
+    else if (throws)
       settle({
         text: `${throws}(${label}, ${label})`,
         classes: ["Error", throws.replace("Unlisted", "TypeError")],
@@ -400,14 +413,7 @@ function runStep(world: World, step: Step, scope: Scope, settle: Settle): void {
   };
   const dueAt = delay === undefined ? startAt : noteEvent(world, world.now + delay);
   if (dueAt === undefined) proceed();
-  else
-    world.waits.add({
-      groups: scope.groups,
-      lostAt: scope.lostAt,
-      scope,
-      eventAt: () => dueAt,
-      proceed,
-    });
+  else waitUntil(dueAt);
 }
 
 function runReceive(world: World, call: Receive, { groups, lostAt }: Scope, settle: Settle): void {

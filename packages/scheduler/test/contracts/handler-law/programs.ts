@@ -67,6 +67,13 @@ export interface Step {
   readonly takes: Pause | null;
   /** Only the first run throws, so that a repeat changes the result. */
   readonly throws: "TypeError" | "PermanentError" | "Unlisted" | null;
+  /** Replaces `throws`: its first `failures` tries fail, by an error or by the step's timeout. */
+  readonly tries?: {
+    readonly failures: number;
+    readonly by: "TypeError" | "StepTimeoutError";
+    readonly backoffLimit: number;
+    readonly backoff: number;
+  };
 }
 
 export interface Receive {
@@ -120,10 +127,10 @@ export function refusableSteps(nodes: readonly (Statement | Expression)[]): stri
   const mayFail = (node: Statement | Expression) =>
     node.kind === "children"
       ? node.jobs.some(({ fails }) => fails)
-      : "throws" in node && node.throws;
+      : "throws" in node && (node.throws || node.tries);
   const isWait = (node: Expression): boolean => "name" in node && !isPlainStep(node);
   return nodes.flatMap((node) => {
-    if (node.kind === "step") return node.name;
+    if (node.kind === "step") return node.tries ? [] : node.name;
     if (node.kind === "await") return refusableSteps([node.value]);
     if (node.kind === "try") return refusableSteps([...node.body, ...node.fallback]);
     if (node.kind === "all" && !nodesOf(node).some(mayFail)) return refusableSteps(node.members);
@@ -157,6 +164,21 @@ const delayedStep = oneOf(
   [3, fc.record<Step>({ ...stepFields, delay: duration })],
   [2, fc.record<Step>({ ...stepFields, startAt: fc.nat(5) })],
 );
+const triesFields = {
+  ...stepFields,
+  takes: is(null),
+  throws: is(null),
+  tries: fc.record({
+    failures: fc.nat(3),
+    by: fc.constantFrom("TypeError" as const, "StepTimeoutError" as const),
+    backoffLimit: fc.nat(2),
+    backoff: duration,
+  }),
+};
+const triedStep = oneOf(
+  [4, fc.record<Step>(triesFields)],
+  [1, fc.record<Step>({ ...triesFields, delay: duration })],
+);
 const receiveWith = (at: fc.Arbitrary<number>, minSends: number) =>
   fc.record<Receive>({
     kind: is("receive"),
@@ -174,7 +196,7 @@ const children = fc.record<Children>({
   jobs: listOf(fc.record({ delay: duration, fails: oneOf([4, is(false)], [1, is(true)]) }), 1, 3),
   onFailure: fc.constantFrom("Fail", "Continue"),
 });
-const call = oneOf<Call>([4, step], [2, delayedStep], [3, receive], [1, children]);
+const call = oneOf<Call>([4, step], [2, delayedStep], [2, triedStep], [3, receive], [1, children]);
 const wait = oneOf<Call>([2, delayedStep], [2, receive], [2, closeReceive], [1, children]);
 
 const combinator = (kinds: Combinator["kind"][], member: fc.Arbitrary<Expression>) =>
@@ -289,7 +311,7 @@ export const interruptedPrograms: fc.Arbitrary<Program> = fc
   )
   .map(([program, interruptions]) => ({ ...program, interruptions }));
 
-const TIME_FIELDS = ["delay", "startAt", "timeout", "at", "from", "to"];
+const TIME_FIELDS = ["delay", "backoff", "startAt", "timeout", "at", "from", "to"];
 
 /** Gives each call its own name, and each time its own residue, which makes ties rare. */
 function numbered(program: Program): Program {

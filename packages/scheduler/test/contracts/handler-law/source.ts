@@ -77,10 +77,15 @@ function call(node: Call, loops: number): string {
     case "step": {
       const takes = node.takes && `takes: () => ${node.takes}`;
       const throws = node.throws && `throws: ${node.throws}`;
-      const effect = `effect(${label}, seen${options(takes, throws)})`;
+      const { tries } = node;
+      const planned = tries !== undefined && `tries: ${JSON.stringify(tries)}`;
+      const effect = `effect(${label}, seen${options(takes, throws, planned)})`;
+      const timeout = tries?.by === "StepTimeoutError" && "timeoutSeconds: 0.002";
+      const backoff = `backoff: { kind: "Constant", delaySeconds: ${tries?.backoff} }`;
+      const retries = tries !== undefined && `backoffLimit: ${tries.backoffLimit}, ${backoff}`;
       const delay = node.delay !== undefined && `delaySeconds: ${node.delay}`;
       const startAt = node.startAt !== undefined && `startAt: at(${node.startAt})`;
-      return `step("${node.name}", ${effect}${options(delay, startAt, key)})`;
+      return `step("${node.name}", ${effect}${options(delay, startAt, timeout, retries, key)})`;
     }
     case "receive": {
       const timeout = `timeoutSeconds: ${node.timeout}`;

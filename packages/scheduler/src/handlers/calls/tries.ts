@@ -1,0 +1,118 @@
+// The tries of a step: each has the step's timeout, and a failed one is counted in the journal.
+
+import { type Instant, quote } from "@mesh/input";
+import { nextRetry } from "@mesh/jobs";
+import { fitText, isCurrentRound } from "@mesh/jobs/internal";
+import { isPermanentError, StepTimeoutError } from "../../model/errors.ts";
+import type { StepContext, StepOptions } from "../../model/handler.ts";
+import type { Tries } from "../../model/journal-entries.ts";
+import { storedName } from "../../model/stored-names.ts";
+import { headlineOf } from "../../model/thrown.ts";
+import { systemClock } from "../../runtime/clock.ts";
+import { durationMs } from "../../validation/durations.ts";
+import { type AttemptHandle, fatal, stateOf } from "../attempt/attempt.ts";
+import { currentTime } from "../attempt/outage.ts";
+import { retryAfterMsOf } from "../attempt/retry-after.ts";
+import type { CallControl } from "./call.ts";
+import type { CallJournal } from "./journal.ts";
+
+/** How many failed tries of a step are kept to be shown, and how much of each error. */
+const KEPT = { tries: 10, bytes: 500 };
+
+/** When a step may run, and since when it has waited for that. */
+export interface NextTry {
+  readonly at: Instant;
+  readonly since: Instant;
+  readonly isRetry?: boolean;
+}
+
+interface Step {
+  readonly name: string;
+  readonly body: (context: StepContext) => unknown;
+  readonly options: StepOptions;
+}
+
+/** Runs the function of a step. Only one with a timeout gets an argument. */
+export async function runOnce(
+  handle: AttemptHandle,
+  control: CallControl,
+  { name, body, options: { timeoutSeconds } }: Step,
+): Promise<unknown> {
+  if (timeoutSeconds === undefined) return control.enter(body as () => unknown);
+  const error = new StepTimeoutError(`the step ${quote(name)} timed out after ${timeoutSeconds} s`);
+  if (timeoutSeconds <= 0) throw error;
+  const timeout = new AbortController();
+  const cancel = systemClock.after(durationMs(timeoutSeconds), () => timeout.abort(error));
+  const signal = AbortSignal.any([timeout.signal, handle.signal()]);
+  return control.enter(() => body({ signal }), timeout.signal).finally(cancel);
+}
+
+/** The retries of one call of a step. */
+export interface Retries {
+  /** The retry that an earlier execution has left waiting. */
+  readonly next: NextTry | undefined;
+  /** Stores a failed try, and returns the next one unless that was the last. */
+  countFailure(error: unknown): Promise<NextTry | undefined>;
+}
+
+export function triesOf(
+  handle: AttemptHandle,
+  journal: CallJournal,
+  step: string,
+  { backoff, backoffLimit }: StepOptions,
+): Retries {
+  const name = storedName("tries", step);
+  let tries = triesSoFar(handle, journal, step, name);
+  return {
+    next: nextOf(tries),
+    async countFailure(error) {
+      const failures = tries.failures + 1;
+      try {
+        const at = await currentTime(handle);
+        const retry = nextRetry(
+          { backoff, backoffLimit },
+          {
+            failures,
+            now: at,
+            seed: `${handle.attempt.record.id}/${step}`,
+            retryAfterMs: retryAfterMsOf(error),
+            isPermanent: isPermanentError(error),
+          },
+        );
+        const retryAt = retry.retry ? retry.at : undefined;
+        const message = fitText(headlineOf(error).message, KEPT.bytes);
+        const latest = [...tries.latest, { at, message, retryAt }].slice(-KEPT.tries);
+        tries = { ...tries, failures, latest };
+        await journal.save(name, JSON.stringify({ value: tries }));
+      } catch (problem) {
+        // A handler that caught this would take it for the step's last error.
+        throw fatal(problem as Error);
+      }
+      return nextOf(tries);
+    },
+  };
+}
+
+/**
+ * The tries that count towards this call. A step that has used up its tries starts afresh when it
+ * runs again, unless its error was lost with a worker: then only its last try is repeated.
+ */
+function triesSoFar(
+  handle: AttemptHandle,
+  journal: CallJournal,
+  step: string,
+  name: string,
+): Tries {
+  const { repeat } = journal;
+  const { value, restartCount = 0, snoozes = 0 } = journal.get(name) ?? {};
+  const stored = value as Tries | undefined;
+  if (stored !== undefined && nextOf(stored)) return { ...stored, repeat };
+  if (stored?.repeat !== repeat || !isCurrentRound(stateOf(handle), { restartCount, snoozes }))
+    return { step, repeat, failures: 0, latest: [] };
+  return { ...stored, failures: stored.failures - 1, latest: stored.latest.slice(0, -1) };
+}
+
+function nextOf({ latest }: Tries): NextTry | undefined {
+  const { at: since = 0, retryAt } = latest.at(-1) ?? {};
+  return retryAt === undefined ? undefined : { at: retryAt, since, isRetry: true };
+}
