@@ -1,4 +1,10 @@
-import type { FailedJob, HandlerContext, JobContext, Scheduler } from "@mesh/scheduler";
+import type {
+  FailedJob,
+  HandlerContext,
+  JobContext,
+  Scheduler,
+  StepContext,
+} from "@mesh/scheduler";
 import { defineWork, RateLimitError } from "@mesh/scheduler";
 import { memoryStore } from "@mesh/scheduler/testing";
 import { type DynamicModule, Inject, Injectable, type Provider, Scope } from "@nestjs/common";
@@ -62,6 +68,20 @@ it.each([false, true])("a method implements a contract (also in the options: %s)
   const { scheduler } = await boot([Greeter], [mesh(both ? { work: { greet } } : {})]);
   const { id } = await scheduler.enqueue({ work: greet });
   expect(await scheduler.waitFor(id)).toMatchObject({ result: "hello!", priority: 2 });
+});
+
+it("a method's step has its own timeout and retries", async () => {
+  class Hooks {
+    @Work("hook")
+    send({ step }: HandlerContext) {
+      const call = ({ signal }: StepContext) =>
+        seen.push(signal) > 1 ? "sent" : new Promise(() => {});
+      return step("call", call, { timeoutSeconds: 0.01, backoffLimit: 1 });
+    }
+  }
+  const { scheduler } = await boot([Hooks]);
+  const { id } = await scheduler.enqueue({ work: "hook" });
+  expect(await scheduler.waitFor(id)).toMatchObject({ result: "sent", attempts: 1 });
 });
 
 it("pauses the queue of a handler that throws RateLimitError", async () => {

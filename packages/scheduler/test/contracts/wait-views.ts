@@ -222,6 +222,30 @@ function states(make: MakeStore): void {
 }
 
 function histories(make: MakeStore): void {
+  it("lists the failed tries of a step, masked, and counts them across workers", async () => {
+    const backoff = { kind: "Constant", delaySeconds: 60 } as const;
+    const call = () => Promise.reject(new Error("no postgres://a:hunter2hunter2@db"));
+    const { connect, get, clock } = await worldOf(make, ({ step }) =>
+      step("call", call, { key: "bob", backoff, backoffLimit: 2 }),
+    );
+    const row = (number: number) => ({
+      kind: "step",
+      label: "call bob",
+      since: at(60 * (number - 1)),
+      ...(number < 3 && { until: at(60 * number) }),
+      failedTry: { number, message: expect.stringMatching(/no postgres:\/\/a:(?!hunter)/) },
+      isCurrent: false,
+    });
+    const afterRetry = async () => {
+      clock.now += 60_000;
+      await connect().runDue();
+      return get("queue/jobs/p");
+    };
+    expect((await afterRetry()).waits).toEqual([row(1), { ...row(2), isCurrent: true }]);
+    const { waits, steps = [], status } = await afterRetry();
+    expect([status, waits, steps]).toEqual(["failed", [1, 2, 3].map(row), []]);
+  });
+
   it("lists earlier waits and the current one, and no bookkeeping step", async () => {
     const { scheduler, get, clock } = await worldOf(make, async ({ children, receive, step }) => {
       await children("parts", [{ work: "part" }]);

@@ -119,7 +119,7 @@ export function failuresOf(
     },
     /** How many calls with this name came before the latest one. */
     repeatOf: ({ stored: name }: Call): number => repeats.get(name) ?? 0,
-    /** Forgets the failures inside a step that caused its `error`, so that its retry repeats them. */
+    /** Forgets the failures inside a step that caused its `error`, so that they run again. */
     forgetNested(error: unknown): void {
       const causes = causesOf(error);
       for (const list of [saved, unsaved]) {

@@ -86,7 +86,7 @@ const mayAwaitTimer = ({ hasHooks, isComplete, pending }: Graph): boolean =>
 
 function raceError({ call }: PendingCall, before: string, now: string): Error {
   const what = `${quote(call.name)} has ${before} a race against a promise outside any step`;
-  const fix = 'race it against a delayed step, as in step("timeout", () => {}, { delaySeconds })';
+  const fix = "give the step timeoutSeconds, or race it against a delayed step";
   // The error is not permanent, because the cause may be a slow moment.
   return fatal(new Error(`${what}, and would now ${now} it: ${fix}`));
 }
