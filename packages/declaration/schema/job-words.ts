@@ -284,6 +284,16 @@ export const JOB_WORDS: Readonly<Record<string, MapWords>> = {
     ),
     jitter,
   },
+  "backoff List": {
+    kind: { description: "Wait the listed delays in turn.", examples: ["List"] },
+    delaysSeconds: {
+      description:
+        "Seconds to wait after each failure. The last delay repeats. More than 3 delays need " +
+        "a backoffLimit, which alone sets the number of retries.",
+      examples: [[5, 300, 1800]],
+    },
+    jitter,
+  },
   failurePolicy: {
     rules: {
       description: "The first rule that matches decides. If none matches, the failure is counted.",

@@ -300,6 +300,15 @@ const backoffs = (): Arbitrary<NonNullable<JobTemplate["backoff"]>> => {
       },
       { requiredKeys: ["kind", "delaySeconds"] },
     ),
+    fc.record(
+      {
+        kind: fc.constant("List" as const),
+        // A longer list is valid only with a `backoffLimit`.
+        delaysSeconds: fc.array(seconds(), { minLength: 1, maxLength: 3 }),
+        jitter,
+      },
+      { requiredKeys: ["kind", "delaysSeconds"] },
+    ),
   );
 };
 

@@ -140,6 +140,15 @@ it.each([
   expect(compareManifests(written, absent).changes).toHaveLength(count);
 });
 
+it.each([
+  [[5, 300], 0],
+  [[300, 5], 1],
+  [[5, 300, 1800], 1],
+])("the delays [5, 300] and %j make %i changes", (delays, count) => {
+  const listed = (delaysSeconds: number[]) => job({ backoff: { kind: "List", delaysSeconds } });
+  expect(compareManifests(listed([5, 300]), listed(delays)).changes).toHaveLength(count);
+});
+
 describe("compareManifests: the default of backoffLimit follows each side's backoff", () => {
   const backoff = { kind: "Constant", delaySeconds: 5 };
   it.each([

@@ -28,6 +28,7 @@ const source = "source: /var/lib/mesh/kometa";
 export const MANIFEST_EXAMPLES: Readonly<Record<string, string>> = {
   "account.not-scoped": `${module("")}account: postgres\n`,
   "account.reserved": `${module("")}account: root\n`,
+  "backoff.unused-delays": job("backoff: {kind: List, delaysSeconds: [1, 2, 3, 4]}"),
   "bound.option": container("privileged: true"),
   "bound.shape": module("{type: timer, name: nightly}"),
   "command.control-char": container('command: ["a\\0b"]'),

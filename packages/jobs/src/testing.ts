@@ -66,6 +66,15 @@ export function backoffs(): fc.Arbitrary<Backoff> {
       },
       { requiredKeys: ["kind", "delaySeconds"], noNullPrototype: true },
     ),
+    fc.record(
+      {
+        kind: fc.constant("List" as const),
+        // A longer list is valid only with a `backoffLimit`.
+        delaysSeconds: fc.array(delaySeconds, { minLength: 1, maxLength: 3 }),
+        jitter,
+      },
+      { requiredKeys: ["kind", "delaysSeconds"], noNullPrototype: true },
+    ),
   );
 }
 

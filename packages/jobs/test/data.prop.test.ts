@@ -122,7 +122,9 @@ describe("a delay (J6)", () => {
             ? 0
             : backoff.kind === "Constant"
               ? backoff.delaySeconds
-              : (backoff.maxSeconds ?? 600);
+              : backoff.kind === "List"
+                ? Math.max(...backoff.delaysSeconds)
+                : (backoff.maxSeconds ?? (backoff.delaySeconds < 600 ? 600 : 1e9));
         expect(seconds).toBeGreaterThanOrEqual(0);
         expect(seconds).toBeLessThanOrEqual(longest);
         expect(Math.round(seconds * 1000) / 1000).toBe(seconds);
@@ -130,10 +132,13 @@ describe("a delay (J6)", () => {
     );
   });
 
-  it("does not shrink with further failures where there is no jitter", () => {
+  it("does not shrink with further failures without jitter, unless a list does", () => {
     fc.assert(
       fc.property(backoffs(), failures, (backoff, n) => {
-        const steady = { ...backoff, jitter: 0 };
+        const sorted = backoff.kind === "List" && {
+          delaysSeconds: backoff.delaysSeconds.toSorted((a, b) => a - b),
+        };
+        const steady = { ...backoff, ...sorted, jitter: 0 };
         const delay = (count: number) => retryDelaySeconds(steady, { failures: count, jobId: "j" });
         expect(delay(n + 1)).toBeGreaterThanOrEqual(delay(n));
       }),

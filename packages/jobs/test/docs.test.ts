@@ -71,7 +71,7 @@ describe("docs/reference/errors/jobs.md", () => {
     for (const file of sources) {
       // The name of a checked argument, such as `job.spec`, is not a code.
       const found = read(file).matchAll(
-        /(?<!check(?:Object|List|String)\([^"\n]*)"((?:shape|limit|name|job|version|state)\.[a-z-]+)"/g,
+        /(?<!check(?:Object|List|Number|String)\([^"\n]*)"((?:backoff|shape|limit|name|job|version|state)\.[a-z-]+)"/g,
       );
       for (const [, code] of found) used.add(code ?? "");
     }

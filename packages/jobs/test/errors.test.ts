@@ -44,7 +44,7 @@ const texts: readonly [string, () => Error, string][] = [
   [
     "shape.enum",
     () => create({ name: "a", backoff: { kind: "Linear" } }),
-    'invalid job spec\n  /backoff/kind: must be one of None, Constant, Exponential, found "Linear"',
+    'invalid job spec\n  /backoff/kind: must be one of None, Constant, Exponential, List, found "Linear"',
   ],
   [
     "shape.unknown-key",
@@ -79,6 +79,11 @@ const texts: readonly [string, () => Error, string][] = [
     "name.invalid",
     () => create({ name: "Atlas" }),
     'invalid job spec\n  /name: must be a DNS-1123 label, found "Atlas"\n    help: use 1 to 63 characters from a-z, 0-9 and -, with no - at the start or end',
+  ],
+  [
+    "backoff.unused-delays",
+    () => create({ name: "a", backoff: { kind: "List", delaysSeconds: [1, 2, 3, 4] } }),
+    "invalid job spec\n  /backoff/delaysSeconds: there are 4 delays, but only 3 retries without backoffLimit\n    help: add backoffLimit: 4 to use every delay",
   ],
   [
     "job.name-in-use",

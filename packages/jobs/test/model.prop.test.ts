@@ -191,6 +191,7 @@ function again(model: Model, counter: "attempts" | "ignored", delaySeconds: numb
 function delayOf({ backoff }: JobPolicy, failures: number): number {
   if (backoff === undefined || backoff.kind === "None") return 0;
   if (backoff.kind === "Constant") return backoff.delaySeconds;
+  if (backoff.kind === "List") return Number(backoff.delaysSeconds.slice(0, failures).at(-1));
   let delay = backoff.delaySeconds;
   for (let i = 1; i < failures; i += 1) delay *= backoff.factor ?? 2;
   return Math.min(delay, backoff.maxSeconds ?? 600);

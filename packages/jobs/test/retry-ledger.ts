@@ -51,6 +51,13 @@ export const retryPolicies: fc.Arbitrary<Policy> = fc.record(
       fc.record({ kind: fc.constant("Constant" as const), delaySeconds: fc.nat(2) }, plain),
       fc.record(
         {
+          kind: fc.constant("List" as const),
+          delaysSeconds: fc.array(fc.nat(3), { minLength: 1, maxLength: 3 }),
+        },
+        plain,
+      ),
+      fc.record(
+        {
           kind: fc.constant("Exponential" as const),
           delaySeconds: fc.constantFrom(0, 1, 400),
           factor: fc.constantFrom(undefined, 1, 3),
@@ -120,6 +127,8 @@ export function retriesOf(policy: Policy, failures: readonly Failure[]): readonl
 export function delayMsOf(backoff: Backoff | undefined, failures: number): number {
   if (backoff === undefined || backoff.kind === "None") return 0;
   if (backoff.kind === "Constant") return backoff.delaySeconds * 1000;
+  if (backoff.kind === "List")
+    return Number(backoff.delaysSeconds.slice(0, failures).at(-1)) * 1000;
   const { delaySeconds, factor = 2, maxSeconds = delaySeconds < 600 ? 600 : MAX_SECONDS } = backoff;
   let seconds = delaySeconds;
   for (let nth = 1; nth < failures; nth += 1) seconds *= factor;

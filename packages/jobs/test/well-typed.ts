@@ -97,6 +97,7 @@ export const policies: fc.Arbitrary<JobPolicy> = recordOf<JobPolicy & { handler?
     variantsOf<Backoff, "kind">("kind", {
       None: {},
       Constant: { delaySeconds, jitter },
+      List: { delaysSeconds: fc.array(delaySeconds, { maxLength: 4 }), jitter },
       Exponential: {
         delaySeconds,
         jitter,

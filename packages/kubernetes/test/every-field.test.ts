@@ -54,6 +54,7 @@ const TEMPLATE: Changes = {
   backoffLimit: [1, 2],
   "backoff.kind": ["Constant", "Exponential", { backoff: { delaySeconds: 1 } }],
   "backoff.delaySeconds": [1, 2, BACKOFF],
+  "backoff.delaysSeconds": [[1], [2], { backoff: { kind: "List" } }],
   "backoff.factor": [2, 3, BACKOFF],
   "backoff.maxSeconds": [60, 90, BACKOFF],
   "backoff.jitter": [0, 0.5, BACKOFF],

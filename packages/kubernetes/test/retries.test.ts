@@ -7,6 +7,7 @@ describe("the delays of retries", () => {
   it.each([
     [{ backoffLimit: 1, backoff: constant(11) }, 2],
     [{ backoff: constant(600) }, 10],
+    [{ backoff: { kind: "List", delaysSeconds: [5, 300, 1800] } }, 11],
     [{ backoffLimit: 2, backoff: { ...constant(35), jitter: 1 } }, 3],
     [{ backoffLimit: 7, backoff: { kind: "Exponential", delaySeconds: 10 } }, 8],
   ])("of %j are refused, with %s retries as the way to wait as long", (fields, backoffLimit) => {
@@ -24,6 +25,7 @@ describe("the delays of retries", () => {
 
   it.each([
     { backoffLimit: 2 },
+    { backoffLimit: 2, backoff: { kind: "List", delaysSeconds: [5, 20, 1800] } },
     { backoffLimit: 1, backoff: constant(10) },
     { backoffLimit: 3, backoff: constant(20) },
     { backoffLimit: 50, backoff: { kind: "Exponential", delaySeconds: 10, maxSeconds: 360 } },

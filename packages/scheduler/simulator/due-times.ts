@@ -95,6 +95,7 @@ function retrySeconds(journal: Journal, job: EnqueuedJob, last: Attempt, failure
   const delays = valuesOf(journal, job, "backoff").map((backoff) => {
     if (backoff === undefined || backoff.kind === "None") return 0;
     if (backoff.kind === "Constant") return backoff.delaySeconds;
+    if (backoff.kind === "List") return Math.max(...backoff.delaysSeconds.slice(0, failures));
     const { delaySeconds, factor = 2, maxSeconds = Infinity } = backoff;
     return Math.min(maxSeconds, delaySeconds * factor ** (failures - 1));
   });

@@ -87,6 +87,7 @@ const policy: Generators<JobDefaults> = {
   backoff: one(
     { kind: "Constant", delaySeconds: 2 },
     { kind: "Exponential", delaySeconds: 1, factor: 3, maxSeconds: 8, jitter: 0.5 },
+    { kind: "List", delaysSeconds: [1, 6, 2], jitter: 0.5 },
   ),
   failurePolicy: one(
     { rules: [{ action: "Fail", onExitCodes: { in: [64] } }] },

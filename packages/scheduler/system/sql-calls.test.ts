@@ -49,6 +49,17 @@ describe("enqueue", () => {
     expect([await count("jobs"), await count("requests"), problems]).toEqual([1, 0, []]);
   });
 
+  it("with a list of delays waits the first, or fails if a delay would be unused", async () => {
+    const { enqueue, newWorker } = await sqlCallsFixture();
+    const backoff = { kind: "List", delaysSeconds: [300, 600, 900, 1200] };
+    const limited = await enqueue("mail", 1, { backoff, backoffLimit: 4 });
+    const unused = await enqueue("mail", 2, { backoff });
+    const worker = newWorker({ mail: () => Promise.reject(new Error("down")) });
+    await worker.runDue();
+    expect(await worker.whyJob(limited)).toMatchObject({ reason: "backoff" });
+    expect(JSON.stringify(await worker.job(unused))).toContain("add backoffLimit: 4");
+  });
+
   it("with a backoff and no limit allows three retries", async () => {
     const { sql, newWorker } = await sqlCallsFixture();
     const backoff = { kind: "Constant", delaySeconds: 5 };

@@ -1,7 +1,7 @@
 import { checkSettings, ineffectiveSettings } from "@mesh/concurrency/internal";
 import { admitSchedule, admitTimeZone } from "@mesh/cron";
 import { isPathWithin, type Path, quote } from "@mesh/input";
-import { DEFAULT_REQUESTS } from "@mesh/jobs/internal";
+import { checkUnusedDelays, DEFAULT_REQUESTS } from "@mesh/jobs/internal";
 import { collectFindings, type Finding, type Findings, type Problem } from "../model/finding.ts";
 import type { CronJobManifest, JobManifest, JobTemplate } from "../model/manifest.ts";
 import { checkEnvironment } from "../values/environment.ts";
@@ -91,6 +91,8 @@ function checkTemplate(findings: Findings, path: Path, template: JobTemplate): v
   checkHostFolders(findings, path, template);
   checkNetworks(findings, [...path, "networks"], template.networks);
   if (template.user !== undefined) findings.add([...path, "user"], checkUser(template.user));
+  const unused = checkUnusedDelays(template);
+  findings.add([...path, "backoff", "delaysSeconds"], unused && problemOf(unused));
   template.failurePolicy?.rules.forEach((rule, index) => {
     checkFailureRule(findings, [...path, "failurePolicy", "rules", index], rule);
   });

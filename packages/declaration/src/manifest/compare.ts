@@ -2,7 +2,13 @@ import { defaultMissed } from "@mesh/concurrency/internal";
 import { admitSchedule, safeParseCron } from "@mesh/cron";
 import { isPlainMap, parseInstant, setOwn } from "@mesh/input";
 import type { Resources } from "@mesh/jobs";
-import { backoffLimitOf, DEFAULT_REQUESTS, limitOf, RESOURCE_KINDS } from "@mesh/jobs/internal";
+import {
+  backoffLimitOf,
+  checkUnusedDelays,
+  DEFAULT_REQUESTS,
+  limitOf,
+  RESOURCE_KINDS,
+} from "@mesh/jobs/internal";
 import { resourceKey } from "../model/declaration.ts";
 import {
   checkParsed,
@@ -161,7 +167,8 @@ function alignBackoffLimit(
   const [before, after] = [backoffLimitOf(was), backoffLimitOf(is)];
   if (before !== after) changes.push({ path, before, after });
   const respelled = { ...was, backoffLimit: is.backoffLimit } as Fields;
-  const canRespell = before === after && backoffLimitOf(respelled) === before;
+  const canRespell =
+    before === after && backoffLimitOf(respelled) === before && !checkUnusedDelays(respelled);
   return canRespell ? is.backoffLimit : was.backoffLimit;
 }
 

@@ -55,6 +55,8 @@ function translate(
       return [wrongType(path, "a whole number", input)];
     case "non_empty":
       return [isEmpty(path, input)];
+    case "max_length":
+      return [tooLong(issue, path)];
     case "regex":
       return [wrongType(path, "64 hexadecimal digits", input)];
     case "literal":
@@ -129,9 +131,10 @@ const EXAMPLES: Readonly<Record<string, string>> = {
   action: "Fail, Ignore or Count",
   content: "the text of the file",
   delaySeconds: "10",
+  delaysSeconds: "[5, 300, 1800]",
   image: "registry.example.com/team/app@sha256:<digest>",
   jobTemplate: "{image: registry.example.com/team/app@sha256:<digest>}",
-  kind: "None, Constant or Exponential",
+  kind: "None, Constant, Exponential or List",
   operator: "equals or not_equals",
   path: "/var/lib/mesh/<module>",
   resources: "[] or a list of what the module needs",
@@ -163,6 +166,16 @@ function isEmpty(path: Path, input: unknown): Finding {
     message: `${nameOf(path)} is empty`,
     found: list ? "a list of 0" : '""',
     help: "write a value, or remove the field if it is optional",
+  };
+}
+
+function tooLong(issue: BaseIssue<unknown>, path: Path): Finding {
+  return {
+    code: "limit.range",
+    path,
+    message: `${nameOf(path)} is too long`,
+    found: `a list of ${issue.received}`,
+    help: `use at most ${issue.requirement} items`,
   };
 }
 

@@ -1,5 +1,6 @@
 import { CRON_DIALECTS } from "@mesh/cron";
 import type { FailureRule } from "@mesh/jobs";
+import { MAX_DELAYS } from "@mesh/jobs/internal";
 import * as v from "valibot";
 
 // The shapes of all manifests. The parser uses these schemas, and the published JSON Schema is
@@ -104,6 +105,11 @@ const backoff = v.variant("kind", [
     delaySeconds: seconds,
     factor: v.optional(real(1, 100)),
     maxSeconds: v.optional(seconds),
+    jitter,
+  }),
+  closedMap("backoff List", {
+    kind: v.literal("List"),
+    delaysSeconds: v.pipe(v.array(seconds), v.nonEmpty(), v.maxLength(MAX_DELAYS)),
     jitter,
   }),
 ]);

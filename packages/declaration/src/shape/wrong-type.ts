@@ -52,6 +52,7 @@ const FORMS: Readonly<Record<string, string>> = {
   backoff: "write {kind: Constant, delaySeconds: 10}",
   command: 'write a list of arguments, such as ["sh", "-c", "echo hello"]',
   content: "write the text of the file, as a block after |",
+  delaysSeconds: "write a list of seconds, such as [5, 300, 1800]",
   entrypoint: 'write a list, such as ["/bin/sh", "-c"]',
   environment: 'write a map, such as {PORT: "8080"}',
   hostFolders: "write a list of {name, target}; the host's policy gives each name its path",

@@ -19,6 +19,15 @@ export type Backoff =
       /** The maximum delay. By default 600, or none if `delaySeconds` is 600 or more. */
       readonly maxSeconds?: number | undefined;
       readonly jitter?: number | undefined;
+    }
+  | {
+      readonly kind: "List";
+      /**
+       * From 1 to 100 delays: the nth failure waits the nth, and the last one repeats. The length
+       * does not set the number of retries, so more than 3 delays need a `backoffLimit`.
+       */
+      readonly delaysSeconds: readonly number[];
+      readonly jitter?: number | undefined;
     };
 
 /** What to do after certain failures. If a rule has both conditions, both must hold. */

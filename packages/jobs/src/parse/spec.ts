@@ -24,6 +24,7 @@ import {
   withDefaultRequests,
 } from "../model/spec.ts";
 import { exitCode } from "./bounds.ts";
+import { checkUnusedDelays, shapeOfDelays } from "./delay-list.ts";
 import { JobSpecError } from "./errors.ts";
 
 const MAX_RETRIES = 10_000;
@@ -47,6 +48,8 @@ const customFields = /* @__PURE__ */ new Set<string>();
 export function fillSpec(spec: unknown, { nameInUse }: { nameInUse: boolean }): object {
   const { copy, problems } = readPlain(spec, specShape);
   if (isPlainMap(copy)) findMisspelled(copy, problems);
+  const unused = isPlainMap(copy) ? checkUnusedDelays(copy) : undefined;
+  if (unused !== undefined) problems.push(unused);
   if (nameInUse) {
     problems.push(
       problem("job.name-in-use", "/name", "an active Job of this namespace has this name", {
@@ -107,6 +110,7 @@ function shapeOfBackoff(): Check {
     None: mapOf({ kind: text }),
     Constant: mapOf({ kind: text, delaySeconds }, { jitter }),
     Exponential: mapOf({ kind: text, delaySeconds }, { factor, maxSeconds: delaySeconds, jitter }),
+    List: mapOf({ kind: text, delaysSeconds: shapeOfDelays() }, { jitter }),
   });
 }
 

@@ -134,6 +134,10 @@ function secondsBeforeJitter(
   backoff: Exclude<Backoff, { kind: "None" }>,
   failures: number,
 ): number {
+  if (backoff.kind === "List") {
+    const index = Math.min(failures, backoff.delaysSeconds.length) - 1;
+    return checkNumber(backoff.delaysSeconds[index] as number, "backoff.delaysSeconds");
+  }
   const first = checkNumber(backoff.delaySeconds, "backoff.delaySeconds");
   if (backoff.kind === "Constant" || first <= 0) return first;
   const factor = checkNumber(backoff.factor ?? 2, "backoff.factor");

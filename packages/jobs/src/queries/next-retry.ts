@@ -19,6 +19,7 @@ import {
 import type { Job } from "../model/job.ts";
 import { backoffLimitOf, type JobPolicy } from "../model/spec.ts";
 import { fitDelayMs, floorTime } from "../parse/bounds.ts";
+import { checkUnusedDelays } from "../parse/delay-list.ts";
 import { findMisspelled, isPolicyField, shapesOfRetries } from "../parse/spec.ts";
 import { ignoredAmong, type NextRetry, planRetry } from "../policy/retry.ts";
 
@@ -39,7 +40,7 @@ export interface NextRetryOptions {
 }
 
 const OPTIONS = ["failures", "now", "createdAt", "seed", "retryAfterMs", "isPermanent"];
-const BACKOFF_FIELDS = ["kind", "delaySeconds", "factor", "maxSeconds", "jitter"];
+const BACKOFF_FIELDS = ["kind", "delaySeconds", "delaysSeconds", "factor", "maxSeconds", "jitter"];
 
 /** A policy with one of these fields is a whole spec or template, so it may have custom fields. */
 const SPEC_FIELDS = ["name", "work", "image"];
@@ -131,6 +132,8 @@ function shapeOfPolicy(): Check {
   return openMapOf(mapOf({}, fields, { open: true }), (policy, problems) => {
     findMisspelled(policy, problems);
     findMisplaced(policy, Object.keys(fields), problems);
+    const unused = checkUnusedDelays(policy);
+    if (unused !== undefined) problems.push(unused);
   });
 }
 

@@ -12,6 +12,7 @@ import { backfill, type WithLeftOut, withLeftOut, withoutRun } from "../schedule
 import type { Applied, CronJobInput, SuspendAll } from "../schedules/edit.ts";
 import {
   applySchedule,
+  refreshDefaultsFor,
   removeSchedule,
   resume,
   resumeAll,
@@ -137,6 +138,8 @@ export function scheduleCalls(
       checkTargetOptions("apply", cronJob?.name, options);
       const transaction = options?.transaction;
       const runtime = await ready(transaction);
+      const refreshing = refreshDefaultsFor(runtime, [cronJob], transaction);
+      if (refreshing) await refreshing;
       const mode = { mustBeNew: false, dryRun: false, transaction };
       const edited = await applySchedule(runtime, cronJob, namespaceOf(options), mode);
       const { outcome, warnings, passedOver } = edited as Applied;

@@ -4,7 +4,12 @@ import { typeError } from "../model/errors.ts";
 import type { ScheduleFacts } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { CronJobInput, PreparedSchedule } from "../schedules/edit.ts";
-import { emitPassedOver, prepareSchedule, warningsOf } from "../schedules/edit.ts";
+import {
+  emitPassedOver,
+  prepareSchedule,
+  refreshDefaultsFor,
+  warningsOf,
+} from "../schedules/edit.ts";
 import { latestByName, planRemovals, planStep, type Step } from "../schedules/owners.ts";
 import { namespaceOf } from "../validation/input.ts";
 import { checkCallOptions, type InNamespace } from "./arguments.ts";
@@ -52,6 +57,7 @@ export function syncCalls(ready: () => Promise<Runtime>): SyncCalls {
       const { store } = runtime;
       const { owner } = options;
       const namespace = namespaceOf(options);
+      await refreshDefaultsFor(runtime, schedules);
       const list = await prepareAll(runtime, schedules, namespace);
       await runtime.definitions?.refresh();
       const names = list.map(({ identity }) => identity.name);

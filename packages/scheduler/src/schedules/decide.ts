@@ -3,7 +3,7 @@ import { baseOf, catchUpRuns, decideSchedule, recoverClock, stopRequest } from "
 import { continuesBacklog } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { activeRun, createJob } from "@mesh/jobs";
-import { startLimitOf } from "@mesh/jobs/internal";
+import { backoffLimitOf, startLimitOf } from "@mesh/jobs/internal";
 import {
   decideBesideRequestedRun,
   hasMoreBlocked,
@@ -212,7 +212,9 @@ function runRecord(
   // Only the runs of a control plane, which has no definitions, wait for a node.
   const limit = runtime.definitions === undefined ? startLimitOf(schedule.spec) : {};
   const spec: WorkSpec = { ...templateOf(runtime, template), ...limit, name: runName };
-  const created = createJob(spec, { jobId: runName, namespace, now });
+  // With its limit filled in, a stored template is never refused for unused delays.
+  const backoffLimit = backoffLimitOf(spec);
+  const created = createJob({ ...spec, backoffLimit }, { jobId: runName, namespace, now });
   // `origin` comes first, because the index `jobs_blocked_runs` reads the start of this JSON.
   const facts = { origin: "schedule", scheduledAt: at, standsFor, history: historyOf(schedule) };
   const awaitsDefaults = runtime.definitions?.awaitsDefaults(spec);

@@ -17,6 +17,7 @@ import {
 import { skipAbsence } from "@mesh/concurrency/internal";
 import { type Diagnostic, type Instant, problem, quote } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
+import { checkUnusedDelays } from "@mesh/jobs/internal";
 import { FOREVER } from "@mesh/views";
 import { checkStoredInput } from "../jobs/input-checks.ts";
 import type { When } from "../model/enqueued-job.ts";
@@ -140,6 +141,23 @@ export interface PreparedSchedule {
 
 const BOUNDS = ["startAt", "endAt"] as const;
 
+/**
+ * Reads the handlers' stored defaults if a template is valid only with their `backoffLimit`.
+ * Otherwise it returns no promise, so that a synchronous transaction stays open. The schedules need
+ * not be valid.
+ */
+export function refreshDefaultsFor(
+  { definitions }: Runtime,
+  cronJobs: readonly CronJobInput[],
+  transaction?: unknown,
+): Promise<void> | undefined {
+  const works = cronJobs.flatMap((cronJob) => {
+    const template = cronJob?.jobTemplate;
+    return template && checkUnusedDelays(template) ? [template.work] : [];
+  });
+  return works.length === 0 ? undefined : definitions?.refresh(works, transaction);
+}
+
 /** Throws for an invalid schedule, without reading the store. */
 export function prepareSchedule(
   runtime: Runtime,
@@ -150,7 +168,7 @@ export function prepareSchedule(
   checkCronJob(cronJob);
   const { kind: _, jobTemplate, key, ...declared } = cronJob;
   const limit = { maxBytes: DEFAULT_INPUT_BYTES, of: "jobTemplate" };
-  const template = checkTemplate(storablePolicy(encodeInput(jobTemplate, limit)));
+  const template = checkTemplate(runtime, storablePolicy(encodeInput(jobTemplate, limit)));
   const { name } = declared;
   const identity = identityOf(namespace, name, isScheduleName(name) ? key : undefined);
   const spec = { ...declared, name: identity.name };
@@ -234,8 +252,10 @@ export function emitPassedOver(
 }
 
 /** The template as JSON. An invalid one throws now, and not when a run is due. */
-function checkTemplate(template: JobTemplate): string {
-  const spec: WorkSpec = { ...template, name: "run" };
+function checkTemplate({ definitions }: Runtime, template: JobTemplate): string {
+  // The handler's defaults may have the limit that a long list of delays needs.
+  const { backoffLimit } = definitions?.withDefaults(template) ?? template;
+  const spec: WorkSpec = { ...template, backoffLimit, name: "run" };
   createJob(spec, { jobId: "run", namespace: "check", now: 0 });
   const text = JSON.stringify(template);
   checkSize(text, "jobTemplate");

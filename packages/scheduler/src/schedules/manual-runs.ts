@@ -10,6 +10,7 @@ import {
 import { timetable } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
+import { backoffLimitOf, checkUnusedDelays } from "@mesh/jobs/internal";
 import { takeTurns } from "../jobs/blocked-runs.ts";
 import { recordOfJob } from "../jobs/enqueue.ts";
 import { keyHolders } from "../jobs/insert.ts";
@@ -178,11 +179,15 @@ export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<st
   const defaulted = DEFAULTED.flatMap((field) =>
     given.includes(field) ? [] : [[field, undefined]],
   );
+  const asked = { ...job, activeDeadlineSeconds, ...Object.fromEntries(defaulted) };
+  // A long list of delays keeps its stored limit if the present defaults have none.
+  if (checkUnusedDelays(runtime.definitions?.withDefaults(asked) ?? asked)) {
+    asked.backoffLimit = backoffLimitOf(job);
+  }
   // The process that enqueued the Job has accepted its size.
   const withAnySize = { ...runtime, maxInputBytes: MAX_INPUT_BYTES };
   for (const again of repeatNames(id, MAX_RUNS)) {
-    const fields = { id: again, unique, activeDeadlineSeconds, ...Object.fromEntries(defaulted) };
-    let next = recordOfJob(withAnySize, { ...job, ...fields }, namespace);
+    let next = recordOfJob(withAnySize, { ...asked, id: again, unique }, namespace);
     if (failure) next = { ...next, run: JSON.stringify({ ...factsOf(next), failure }) };
     // It takes its turn among the Jobs of the key, but replaces no newer request.
     if (debounce !== undefined) {
@@ -218,8 +223,10 @@ export function extraRuns(
   const history = historyOf(state);
   const template = templateOf(runtime, record.template);
   const awaitsDefaults = runtime.definitions?.awaitsDefaults(template);
+  // With its limit filled in, a stored template is never refused for unused delays.
+  const spec = { ...template, backoffLimit: backoffLimitOf(template) };
   const added = extra.map(({ jobId, origin, at }) => {
-    const created = createJob({ ...template, name: jobId }, { jobId, namespace, now });
+    const created = createJob({ ...spec, name: jobId }, { jobId, namespace, now });
     return newRecord(created, { origin, scheduledAt: at, trace, history, awaitsDefaults }, uid);
   });
   const turns = takeTurns(state, facts, { now, added });

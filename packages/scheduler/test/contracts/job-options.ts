@@ -51,6 +51,7 @@ export function jobOptionsContract(name: string, make: MakeStore): void {
   describe(`rerun on ${name}`, () => rerunning(make));
   describe(`delete on ${name}`, () => deleting(make));
   describe(`keys and ids on ${name}`, () => finding(make));
+  describe(`a list of delays on ${name}`, () => delayLists(make));
   describe(`onFailed on ${name}`, () => hooks(make));
 }
 
@@ -406,6 +407,52 @@ function finding(make: MakeStore): void {
     clock.now += 8 * 86_400_000;
     const [job] = await scheduler.enqueueMany([{ work: "b", id: "x" }, { work: "b" }]);
     expect(job).toMatchObject({ work: "b", isNew: true });
+  });
+}
+
+function delayLists(make: MakeStore): void {
+  const backoff = { kind: "List", delaysSeconds: [5, 300, 1800, 60] } as const;
+  const cronJob = { name: "s", schedule: "1 0 * * *", jobTemplate: { work: "w", backoff } };
+  const limited = { w: { handler: fail, defaults: { backoffLimit: 5 } } };
+
+  it("waits each delay in turn, and repeats the last up to the handler's limit", async () => {
+    const { scheduler, pass } = worldOf(make, limited);
+    await scheduler.enqueue({ work: "w", id: "a", backoff });
+    await pass(0);
+    for (const seconds of [5, 300, 1800, 60, 60]) {
+      expect([await pass(seconds - 1), await pass(1)]).toEqual([0, 1]);
+    }
+    expect(await scheduler.job("a")).toMatchObject({ status: "failed" });
+  });
+
+  it("is refused if the default limit would leave a delay unused", async () => {
+    const { scheduler, connect } = worldOf(make, { w: fail });
+    const fix = "add backoffLimit: 4";
+    await expect(scheduler.enqueue({ work: "w", backoff })).rejects.toThrow(fix);
+    await expect(scheduler.apply(cronJob)).rejects.toThrow(fix);
+    expect(() => connect({ w: { handler: fail, defaults: { backoff } } })).toThrow(fix);
+  });
+
+  it("takes its limit from the defaults that another process declared", async () => {
+    const { connect, pass } = worldOf(make, limited);
+    await pass(0);
+    const producer = () => connect() as ReturnType<typeof createScheduler>;
+    await producer().enqueue({ work: "w", backoff });
+    await producer().apply(cronJob);
+    await producer().sync([{ ...cronJob, name: "t" }], { owner: "app" });
+  });
+
+  it("that is stored still runs after the handler has lost its limit", async () => {
+    const { scheduler, connect, clock } = worldOf(make, limited);
+    await scheduler.apply(cronJob);
+    await scheduler.enqueue({ work: "w", id: "a", backoff });
+    await scheduler.cancel("a");
+    const next = connect({ w() {} }) as ReturnType<typeof createScheduler>;
+    await next.rerun("a");
+    await next.trigger("s");
+    clock.now += 60_000;
+    await next.runDue();
+    expect(await next.counts()).toMatchObject({ w: { succeeded: 3 } });
   });
 }
 
