@@ -1,4 +1,4 @@
-import type { CronJobInput, JobTemplate, WorkDefinition } from "@mesh/scheduler";
+import type { CronJobInput, FailedJobContext, JobTemplate, WorkDefinition } from "@mesh/scheduler";
 import { Inject } from "@nestjs/common";
 
 /** The injection token of the `Scheduler`. */
@@ -8,7 +8,9 @@ export const SCHEDULER: symbol = Symbol.for("@mesh/nestjs/scheduler");
 const DECLARATIONS = Symbol.for("@mesh/nestjs/declarations");
 
 /** Everything that `defineWork` takes, except the handler. A contract is such a value. */
-export type WorkOptions = Omit<WorkDefinition, "handler">;
+export type WorkOptions = Omit<WorkDefinition, "handler" | "onFailed"> & {
+  onFailed?(job: FailedJobContext): unknown;
+};
 
 /** A schedule whose handler is the decorated method. */
 export type ScheduleOptions = Omit<CronJobInput, "jobTemplate"> & {
@@ -54,7 +56,7 @@ export function Schedule(options: ScheduleOptions): Decorator {
   }));
 }
 
-/** Makes a method the `onFailed` of the handler with this name. It receives the `FailedJob`. */
+/** Makes a method the `onFailed` of the handler with this name. It gets a `FailedJobContext`. */
 export function OnFailed(work: string): Decorator {
   if (typeof work !== "string") {
     throw new TypeError('@OnFailed takes the name of a handler: write @OnFailed("mail")');

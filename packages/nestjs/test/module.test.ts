@@ -1,5 +1,6 @@
 import type {
   FailedJob,
+  FailedJobContext,
   HandlerContext,
   JobContext,
   Scheduler,
@@ -125,6 +126,23 @@ it("calls @OnFailed on its provider, and refuses one without a handler", async (
   await scheduler.enqueue({ work: "mail" });
   await poll().toEqual([1, 2, "alert: failed"]);
   await expect(boot([Alerts])).rejects.toThrow("Alerts.report has no handler");
+});
+
+it("lets @OnFailed enqueue a Job", async () => {
+  class Alerts {
+    @OnFailed("mail")
+    report({ enqueue, error }: FailedJobContext) {
+      return enqueue({ work: "alert", input: error.message });
+    }
+
+    @Work("alert")
+    alert({ input }: JobContext<string>) {
+      seen.push(`alert: ${input}`);
+    }
+  }
+  const { scheduler } = await boot([Alerts, Mail]);
+  await scheduler.enqueue({ work: "mail" });
+  await poll().toEqual([1, 2, "alert: failed"]);
 });
 
 it("runs children by name and by definition, and receives a message", async () => {

@@ -68,6 +68,7 @@ export type {
   ChildOutcome,
   ChildrenOptions,
   EnqueueOptions,
+  FailedJobContext,
   HandlerContext,
   JobHandlers,
   ReceiveOptions,

@@ -129,6 +129,10 @@ export function contextOf(handle: ContextHandle): HandlerContext {
 export const recordOf = (context: JobContext): JobRecord =>
   (context as JobContext & WithHandle)[HANDLE].attempt.record;
 
+/** The runtime of a context that `contextOf` made. */
+export const runtimeOf = (context: JobContext): ContextHandle["runtime"] =>
+  (context as JobContext & WithHandle)[HANDLE].runtime;
+
 /** Calls `run`, the user's handler function, while tracking the promises that it awaits. */
 export function enterHandler(context: object, run: () => unknown): unknown {
   const watcher = (context as Partial<WithHandle>)[HANDLE]?.watcher;

@@ -1,11 +1,17 @@
 import { isContract } from "../model/contract.ts";
 import { PermanentError } from "../model/errors.ts";
 import { hookNameOf } from "../model/failure-hook.ts";
-import type { JobContext, WorkDefinition } from "../model/handler.ts";
-import type { AnyHandler, WorkByName } from "../model/handler-context.ts";
+import type { WorkDefinition } from "../model/handler.ts";
+import type {
+  AnyHandler,
+  FailedJobContext,
+  HandlerContext,
+  WorkByName,
+} from "../model/handler-context.ts";
 import { factsOf } from "../model/job-state.ts";
 import { errorFrom } from "../model/stored-error.ts";
 import { recordOf } from "./context.ts";
+import { hookEnqueueCalls } from "./hook-enqueue.ts";
 
 /**
  * The handlers by name, without contracts. Adds `NAME.onFailed` for each handler with that hook.
@@ -20,7 +26,7 @@ export function withFailureHooks(work: WorkByName): readonly (readonly [string, 
 }
 
 function hookHandler(work: string, definition: WorkDefinition): AnyHandler {
-  return (context: JobContext): unknown => {
+  return (context: HandlerContext): unknown => {
     const { input, namespace, signal, idempotencyKey } = context;
     const report = factsOf(recordOf(context)).failure;
     if (report === undefined) {
@@ -32,6 +38,12 @@ function hookHandler(work: string, definition: WorkDefinition): AnyHandler {
       exitCode === undefined ? {} : { exitCode },
     );
     const job = { id, namespace, work, input, attempts, reason, error };
-    return definition.onFailed?.({ ...job, signal, idempotencyKey });
+    const argument: FailedJobContext = {
+      ...job,
+      signal,
+      idempotencyKey,
+      ...hookEnqueueCalls(context),
+    };
+    return definition.onFailed?.(argument);
   };
 }

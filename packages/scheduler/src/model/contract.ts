@@ -2,7 +2,7 @@
 // type the handler's context, `send` and `job`.
 
 import type { InputSchema, Snoozed, WorkContract, WorkDefinition } from "./handler.ts";
-import type { HandlerContext, ReceiveOptions } from "./handler-context.ts";
+import type { FailedJobContext, HandlerContext, ReceiveOptions } from "./handler-context.ts";
 import type { Stored } from "./values.ts";
 
 /**
@@ -24,7 +24,7 @@ export function defineWork<
   Progress extends WorkDefinition["progress"] = WorkDefinition["progress"],
   Messages extends WorkDefinition["messages"] = WorkDefinition["messages"],
 >(
-  definition: Omit<WorkDefinition<Input, Result, Given>, "handler" | SchemaField> & {
+  definition: Omit<WorkDefinition<Input, Result, Given>, "handler" | "onFailed" | SchemaField> & {
     readonly [Key in Keys]?: unknown;
   } & {
     /** The schema of the result. */
@@ -33,6 +33,8 @@ export function defineWork<
     readonly progress?: Progress;
     /** The schema of each message that the handler can `receive`, by name. */
     readonly messages?: Messages;
+    /** Runs at least once after a Job has failed for good: see `WorkDefinition`. */
+    onFailed?(job: FailedJobContext<Given>): unknown;
   } & NoInfer<"handler" extends Keys ? { readonly handler: object } : unknown> &
     Handling<ResultSchema, TypedContext<Input, ResultSchema, Progress, Messages>, Result>,
 ): ("handler" extends Keys

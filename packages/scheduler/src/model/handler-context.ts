@@ -10,11 +10,12 @@ import type {
   WithWork,
   Work,
 } from "./enqueued-job.ts";
-import type { JobContext, Snoozed, StepContext, StepOptions } from "./handler.ts";
+import type { FailedJob, JobContext, Snoozed, StepContext, StepOptions } from "./handler.ts";
 import type { Stored } from "./values.ts";
 
 // Programs build a `JobContext` to test their handlers, so it can gain no required field. Handlers
-// are therefore declared with a `HandlerContext`, and remain callable with a `JobContext`.
+// are therefore declared with a `HandlerContext`, and remain callable with a `JobContext`. The same
+// holds for `onFailed`, with `FailedJobContext` and `FailedJob`.
 
 /** The context that the scheduler passes to a handler. */
 export interface HandlerContext<Input = unknown> extends JobContext<Input> {
@@ -53,6 +54,18 @@ export interface HandlerContext<Input = unknown> extends JobContext<Input> {
     name: string,
     options: ReceiveOptions,
   ) => Promise<Stored<T> | undefined>;
+}
+
+/** The argument that the scheduler passes to `onFailed`. */
+export interface FailedJobContext<Input = unknown> extends FailedJob<Input> {
+  /**
+   * Enqueues a Job, by default in this namespace, and only once even if the hook runs again. Jobs
+   * for one handler are matched by their order, so give each an `id` if that can change. With a
+   * `transaction`, a Job is recognized only by its id and while it is retained.
+   */
+  readonly enqueue: HandlerContext["enqueue"];
+  /** The same for up to 10 000 Jobs, all or none. */
+  readonly enqueueMany: HandlerContext["enqueueMany"];
 }
 
 /** The options of `enqueue` and `enqueueMany`. */
@@ -106,10 +119,17 @@ type InlineHandler = <Context extends HandlerContext<any> = any>(
   context: NoInfer<Context>,
 ) => unknown;
 
+/** The same for `onFailed`, which is a method so that it can declare a narrower argument. */
+interface InlineHook {
+  // biome-ignore lint/suspicious/noExplicitAny: each handler declares its own input
+  onFailed?<Context extends FailedJobContext<any> = any>(job: NoInfer<Context>): unknown;
+}
+
 /** A handler as a function or a definition. */
 export type AnyHandler =
   | InlineHandler
-  | (Omit<AnyDefinition, "handler"> & { readonly handler: InlineHandler });
+  | (Omit<AnyDefinition, "handler" | "onFailed"> &
+      InlineHook & { readonly handler: InlineHandler });
 
 /**
  * Where a definition is allowed, the compiler infers an inline `vi.fn()` as a function or a
@@ -121,4 +141,7 @@ type InlineMock = new () => Snoozed;
 export type JobHandlers = Readonly<Record<string, AnyHandler | InlineMock>>;
 
 /** The same, and contracts for the handlers of other processes. */
-export type WorkByName = Readonly<Record<string, AnyHandler | InlineMock | AnyContract>>;
+export type WorkByName = Readonly<Record<string, AnyHandler | InlineMock | InlineContract>>;
+
+/** The compiler types an inline hook only if all members of a union declare it alike. */
+type InlineContract = Omit<AnyContract, "onFailed"> & InlineHook;

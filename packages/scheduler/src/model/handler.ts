@@ -231,7 +231,7 @@ export interface FailedAttempt<Input = unknown> extends EndedAttempt<Input> {
   readonly willRetry: boolean;
 }
 
-/** The argument of `onFailed`. */
+/** The argument of `onFailed`, without the calls that create Jobs: see `FailedJobContext`. */
 export interface FailedJob<Input = unknown> {
   readonly id: string;
   readonly namespace: string;

@@ -236,6 +236,25 @@ export function handlerContract(name: string, make: Make): void {
       expect(await lab.eventOf("job.succeeded")).toMatchObject({ attempt: attempts });
     });
 
+    it("repeats the enqueue of onFailed only if its transaction was rolled back", async () => {
+      const isNew: boolean[] = [];
+      const lab = await setUp({
+        a: {
+          handler: fail,
+          async onFailed({ enqueue }): Promise<void> {
+            for (const end of ["rollback", "commit", "commit"] as const) {
+              await lab.transact(end, async (transaction) => {
+                isNew.push((await enqueue({ work: "b", id: "alert" }, { transaction })).isNew);
+              });
+            }
+          },
+        },
+      });
+      await lab.run({});
+      // The memory store has no transactions to roll back.
+      await eventually(() => isNew).toEqual([true, name !== "memory", false]);
+    });
+
     it("starts a Job after all its dependencies, also those that are deleted at once", async () => {
       const { open, opened } = gate();
       const { client, reaches } = await setUp({ a: () => {}, slow: () => opened });

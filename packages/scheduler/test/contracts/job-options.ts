@@ -4,7 +4,9 @@ import {
   createScheduler,
   defineWork,
   type FailedJob,
+  type FailedJobContext,
   type JobContext,
+  type JobView,
   PermanentError,
   type SchedulerEvent,
   type SchedulerOptions,
@@ -53,6 +55,7 @@ export function jobOptionsContract(name: string, make: MakeStore): void {
   describe(`keys and ids on ${name}`, () => finding(make));
   describe(`a list of delays on ${name}`, () => delayLists(make));
   describe(`onFailed on ${name}`, () => hooks(make));
+  describe(`enqueue in onFailed on ${name}`, () => hookEnqueues(make));
 }
 
 function contexts(make: MakeStore): void {
@@ -597,5 +600,85 @@ function hooks(make: MakeStore): void {
     await store.open();
     const w = { handler() {}, onFailed() {} };
     expect(() => connect({ w, "w.onFailed"() {} })).toThrow("onFailed of w");
+  });
+}
+
+function hookEnqueues(make: MakeStore): void {
+  type Hook = (job: FailedJobContext, call: number) => unknown;
+
+  /** Fails the Job `a`. Its hook throws after its first call, and succeeds in its second. */
+  async function failWith(hook: Hook, makeStore: MakeStore = make) {
+    const inputs: unknown[] = [];
+    let calls = 0;
+    const note = ({ input }: JobContext) => void inputs.push(input);
+    const w = defineWork({
+      handler: fail,
+      async onFailed(job) {
+        await hook(job, ++calls);
+        if (calls === 1) fail();
+      },
+    });
+    const world = worldOf(makeStore, { w, alert: note, audit: note });
+    await world.scheduler.enqueue({ work: "w", id: "a" }, { namespace: "shop" });
+    for (const seconds of [0, 600, 600]) await world.pass(seconds);
+    expect(calls).toBe(2);
+    expect((await world.scheduler.counts())["w.onFailed"]?.succeeded).toBe(1);
+    return { ...world, inputs };
+  }
+
+  it("creates one Job for each failure, in its namespace", async () => {
+    const views: JobView[] = [];
+    const { scheduler, pass, inputs } = await failWith(async ({ enqueue }, call) => {
+      views.push(await enqueue({ work: "alert", input: call }));
+    });
+    const view = { id: views[0]?.id, namespace: "shop" };
+    expect(views).toMatchObject([true, false].map((isNew) => ({ ...view, isNew })));
+    await scheduler.retry("a", { namespace: "shop" });
+    await pass(0);
+    expect(inputs).toEqual([1, 3]);
+  });
+
+  it.each([
+    ["is not retained", { ttlSecondsAfterFinished: 0 }],
+    ["is unique", { unique: "k" }],
+    ["is debounced", { debounce: { key: "k", seconds: 0 } }],
+    ["has its own id", { id: "mine" }],
+  ])("does not repeat a Job that %s", async (_, fields) => {
+    const hook: Hook = ({ enqueue }, input) => enqueue({ work: "alert", input, ...fields });
+    expect((await failWith(hook)).inputs).toEqual([1]);
+  });
+
+  it("does not repeat a Job whose step was not stored, as after a crash", async () => {
+    const errors = [new Error("crashed")];
+    const crashing: MakeStore = (now) => {
+      const store = make(now);
+      const writeStep: typeof store.jobData.writeStep = (...entry) =>
+        errors.length > 0 ? Promise.reject(errors.pop()) : store.jobData.writeStep(...entry);
+      return intercept(store, { jobData: { writeStep } });
+    };
+    const hook: Hook = ({ enqueue }, input) => enqueue({ work: "alert", input });
+    expect((await failWith(hook, crashing)).inputs).toEqual([1]);
+  });
+
+  it("keeps equal calls apart, and the calls for other handlers", async () => {
+    const { inputs } = await failWith(async ({ enqueue }, call) => {
+      if (call === 2) await enqueue({ work: "audit", input: "audit" });
+      await Promise.all([1, 2].map(() => enqueue({ work: "alert", input: "alert" })));
+    });
+    expect(inputs.toSorted()).toEqual(["alert", "alert", "audit"]);
+  });
+
+  it("adds only the new Jobs of a list that has grown", async () => {
+    const { inputs } = await failWith(({ enqueueMany }, call) =>
+      enqueueMany([1, 2, 3].slice(0, call + 1).map((input) => ({ work: "alert", input }))),
+    );
+    expect(inputs.toSorted()).toEqual([1, 2, 3]);
+  });
+
+  it("rejects an invalid call as a handler's does", async () => {
+    await failWith(async ({ enqueue, enqueueMany }) => {
+      await expect(enqueue(undefined as never)).rejects.toMatchObject({ code: "invalidArgument" });
+      await expect(enqueueMany(7 as never)).rejects.toThrow("takes an array");
+    });
   });
 }
