@@ -45,6 +45,7 @@ describe.each(EVERY_TRACKING)("a step with retries, %s", (_, create) => {
   it.each([
     [{ backoff }, [0, 10, 30, 70]],
     [{ backoffLimit: 2 }, [0, 0, 0]],
+    [{ backoff: { kind: "List", delaysSeconds: [5, 300] } as const }, [0, 5, 305, 605]],
     [{ backoff, backoffLimit: 0 }, [0]],
     [{ backoff, backoffLimit: 1, delaySeconds: 5 }, [5, 15]],
   ])("with %j is tried at %j, and then throws its last error", async (options, expected) => {
@@ -183,6 +184,7 @@ it.each([
   [{ timeoutSeconds: "5" }, "timeoutSeconds"],
   [{ backoffLimit: -1 }, "backoffLimit"],
   [{ backoff: { kind: "Linear" } }, "backoff"],
+  [{ backoff: { kind: "List", delaysSeconds: [1, 2, 3, 4] } }, "add backoffLimit: 4"],
   [{ retries: 3 }, "retries"],
 ])("the options %j fail the Job before the step runs", async (options, field) => {
   const body = vi.fn();

@@ -1,5 +1,5 @@
 import { type Check, type Instant, mapOf, quote } from "@mesh/input";
-import { shapesOfRetries } from "@mesh/jobs/internal";
+import { checkUnusedDelays, shapesOfRetries } from "@mesh/jobs/internal";
 import { decodeValue } from "../../model/encoder.ts";
 import { PermanentError } from "../../model/errors.ts";
 import type { StepContext, StepOptions } from "../../model/handler.ts";
@@ -48,7 +48,7 @@ export function stepCall(
     async open(journal) {
       const entry = journal.get(stored);
       if (entry) return { position: entry.position, read: () => resultOf(entry) };
-      checkOptions(name, options, [optionsShape]);
+      checkOptions(name, options, [optionsShape, usesAllDelays]);
       const tries = hasRetries(options) ? triesOf(handle, journal, stored, options) : undefined;
       const run: Ready["run"] = async (control) => {
         let value: unknown;
@@ -100,6 +100,10 @@ const optionsShape = /* @__PURE__ */ mapOf(
     backoff,
   },
 );
+const usesAllDelays: Check = (options, pointer, problems) => {
+  const problem = checkUnusedDelays(options as StepOptions);
+  if (problem) problems.push({ ...problem, pointer: `${pointer}${problem.pointer}` });
+};
 const delayShape = /* @__PURE__ */ mapOf({}, { delaySeconds: duration }, { open: true });
 
 /** When a step that is reached for the first time may start. Throws for invalid options. */
