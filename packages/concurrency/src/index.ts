@@ -34,6 +34,7 @@ export {
   updateSchedule,
 } from "./edit/schedule.ts";
 export { explainDecision, explainOccurrence, explainReason } from "./explain/decision.ts";
+export type { GroupLimitChanges, GroupLimits } from "./flow/group-limits.ts";
 export { checkFlowLimits, type FlowLimits, type LimitChanges } from "./flow/limits.ts";
 export { decideStarts, type FlowFacts, type FlowUsage, type StartDecision } from "./flow/starts.ts";
 export type {

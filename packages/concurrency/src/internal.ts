@@ -10,6 +10,13 @@ export { ineffectiveSettings } from "./edit/ineffective-settings.ts";
 export { resolveOccurrence } from "./explain/decision.ts";
 export { explainWait, type RunTimes } from "./explain/wait.ts";
 export { type DueJobs, decideBacklog } from "./flow/backlog.ts";
+export {
+  changeGroupLimits,
+  checkGroupLimitChanges,
+  limitsOfGroup,
+  type Rate,
+  totalRateOf,
+} from "./flow/group-limits.ts";
 export { checkLimitChanges } from "./flow/limits.ts";
 export { applyPatch, type LimitPatch, patchOf, replacingPatch } from "./flow/override.ts";
 export {
@@ -21,7 +28,12 @@ export {
   type WaitFacts,
   type WaitReason,
 } from "./flow/queue.ts";
-export { carryStarts, type RateChange } from "./flow/rate-change.ts";
+export {
+  carryQueueStarts,
+  carryStarts,
+  groupRateChange,
+  type RateChange,
+} from "./flow/rate-change.ts";
 export {
   backfillName,
   occurrenceName,

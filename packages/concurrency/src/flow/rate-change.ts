@@ -1,4 +1,5 @@
 import { checkNumber, checkTime, type Instant } from "@mesh/input";
+import { type GroupLimits, limitsOfGroup } from "./group-limits.ts";
 import type { FlowLimits } from "./limits.ts";
 import { checkStarts } from "./starts.ts";
 
@@ -50,6 +51,45 @@ export function carryStarts(
     carried.set(key, { groupKey, count: start.count + (carried.get(key)?.count ?? 0), expiresAt });
   }
   return [...carried.values()];
+}
+
+/**
+ * Like `carryStarts`, for a queue in which some groups have their `own` limits, by group key. A
+ * group with its own rate limit keeps its starts, and they count against a new total limit too.
+ */
+export function carryQueueStarts(
+  starts: readonly CountedStarts[],
+  change: RateChange,
+  own: ReadonlyMap<string, GroupLimits>,
+  now: Instant,
+): readonly CountedStarts[] {
+  const { from, to } = change;
+  const rateOf = ({ groupKey }: CountedStarts) => own.get(groupKey)?.rateLimit;
+  const kept = starts.filter(rateOf);
+  const carried = carryStarts(
+    starts.filter((start) => !rateOf(start)),
+    change,
+    now,
+  );
+  // An earlier total limit has counted the starts of every group already.
+  if (to.perGroup || (from && !from.perGroup)) return [...kept, ...carried];
+  const added = kept.flatMap((start) => carryStarts([start], { from: rateOf(start), to }, now));
+  // Carrying them to the same limit merges the entries that expire together.
+  return [...kept, ...carryStarts([...carried, ...added], { from: to, to }, now)];
+}
+
+/**
+ * How a group's rate limit changes with its own limits, for `carryStarts`. Undefined if its starts
+ * stay as they are: the window is the same, or the group has no rate limit any more.
+ */
+export function groupRateChange(
+  limits: FlowLimits,
+  own: Readonly<Record<"before" | "after", GroupLimits | undefined>>,
+): RateChange | undefined {
+  const from = limitsOfGroup(limits, own.before).rate;
+  const to = limitsOfGroup(limits, own.after).rate;
+  if (to === undefined || to.perSeconds === from?.perSeconds) return undefined;
+  return { from, to: { ...to, perGroup: true } };
 }
 
 function newExpiry(expiresAt: Instant, { from, to }: RateChange, now: Instant): Instant {

@@ -1,4 +1,5 @@
 import { checkList, checkNumber, checkObject, checkTime, type Instant } from "@mesh/input";
+import { type GroupLimits, limitsOfGroup, type Rate, totalRateOf } from "./group-limits.ts";
 import type { FlowLimits } from "./limits.ts";
 
 /** How much of its limits a handler, or one of its groups, is using now. */
@@ -9,6 +10,8 @@ export interface FlowUsage {
   readonly starts?: readonly { readonly count: number; readonly expiresAt: Instant }[] | undefined;
   /** No Job may start before this instant. `Infinity` for a pause without an end. */
   readonly pausedUntil?: Instant | undefined;
+  /** A group's own limits. The limits of the whole handler apply too. */
+  readonly ownLimits?: GroupLimits | undefined;
 }
 
 /** The arguments of `decideStarts`. */
@@ -50,27 +53,28 @@ export interface StartDecision {
 export function decideStarts(facts: FlowFacts): StartDecision {
   checkFlowFacts(facts);
   const { limits, handler, group, runningInProcess = 0, now } = facts;
-  const { concurrency = {}, rateLimit, ordered } = limits;
+  const { concurrency = {}, ordered } = limits;
   checkObject(concurrency, "limits.concurrency");
   const pausedUntil = Math.max(handler.pausedUntil ?? now, group?.pausedUntil ?? now);
   if (pausedUntil === Infinity) return { count: 0, reason: "paused" };
   if (pausedUntil > now) return { count: 0, reason: "paused", until: pausedUntil };
 
-  const inGroup = group
-    ? (ordered ? 1 : (concurrency.perGroup ?? Infinity)) - group.running
-    : Infinity;
+  const ofGroup = limitsOfGroup(limits, group?.ownLimits);
+  const inGroup = group ? (ofGroup.slots ?? Infinity) - group.running : Infinity;
   if (inGroup <= 0) return { count: 0, reason: ordered ? "ordered" : "groupLimit" };
 
   const inAll = (concurrency.global ?? Infinity) - handler.running;
   if (inAll <= 0) return { count: 0, reason: "globalLimit" };
 
-  const metered = rateLimit?.perGroup ? group : handler;
-  const rate = rateLimit && metered ? withinRate(rateLimit.starts, metered, now) : undefined;
-  if (rate?.count === 0) return rate;
+  const rate = stricter(
+    withinRate(totalRateOf(limits), handler, now),
+    withinRate(group && ofGroup.rate, group, now),
+  );
+  if (rate.count === 0) return rate;
 
   const inProcess = (concurrency.perProcess ?? Infinity) - runningInProcess;
   if (inProcess <= 0) return { count: 0, reason: "workersBusy" };
-  return { count: Math.min(inGroup, inAll, rate?.count ?? Infinity, inProcess) };
+  return { count: Math.min(inGroup, inAll, rate.count, inProcess) };
 }
 
 /** Throws a `TypeError` or `RangeError` for a fact that is missing or has a wrong type. */
@@ -88,6 +92,9 @@ function checkUsage(usage: FlowUsage, argument: string): void {
   checkNumber(running, `${argument}.running`);
   checkTime(pausedUntil ?? 0, `${argument}.pausedUntil`);
   if (starts !== undefined) checkStarts(starts);
+  const { concurrency, rateLimit } = usage.ownLimits ?? {};
+  if (concurrency) checkNumber(concurrency.perGroup, `${argument}.ownLimits.concurrency.perGroup`);
+  if (rateLimit) checkNumber(rateLimit.starts, `${argument}.ownLimits.rateLimit.starts`);
 }
 
 export function checkStarts(starts: NonNullable<FlowUsage["starts"]>): void {
@@ -101,12 +108,24 @@ export function checkStarts(starts: NonNullable<FlowUsage["starts"]>): void {
  * How many more starts the rate limit allows, or until when it allows none. It counts from the
  * newest start, so that `until` is correct even if a lowered limit is already exceeded.
  */
-function withinRate(limit: number, { starts = [] }: FlowUsage, now: Instant): StartDecision {
-  let left = limit;
+function withinRate(
+  rate: Rate | undefined,
+  usage: FlowUsage | undefined,
+  now: Instant,
+): StartDecision {
+  if (!rate) return { count: Infinity };
+  const starts = usage?.starts ?? [];
+  let left = rate.starts;
   for (const { count, expiresAt } of [...starts].sort((a, b) => b.expiresAt - a.expiresAt)) {
     if (expiresAt <= now) break;
     left -= count;
     if (left <= 0) return { count: 0, reason: "rateLimit", until: expiresAt };
   }
   return { count: left };
+}
+
+/** The decision that allows fewer starts or, if both allow none, the one that lasts longer. */
+function stricter(a: StartDecision, b: StartDecision): StartDecision {
+  if (a.count !== b.count) return a.count < b.count ? a : b;
+  return (a.until ?? 0) > (b.until ?? 0) ? a : b;
 }
