@@ -57,6 +57,17 @@ it.each<[string, Provider[]]>([
   await poll().toEqual([1, 2]);
 });
 
+it("the injected scheduler gives a group its own limit", async () => {
+  const { scheduler } = await boot([Mail]);
+  const limits = { rateLimit: { starts: 1, perSeconds: 3600 } };
+  await scheduler.setLimits("mail", limits, { group: "trial" });
+  await scheduler.enqueue({ work: "mail", id: "m", group: "trial", input: null });
+  const why = async () => (await scheduler.whyJob("m"))?.message;
+  await expect.poll(why, { timeout: 20_000 }).toContain("its own rate limit");
+  expect(seen).toEqual([1]);
+  expect((await scheduler.groupLimits("mail")).items).toMatchObject([{ group: "trial", limits }]);
+});
+
 it.each([false, true])("a method implements a contract (also in the options: %s)", async (both) => {
   const result = { "~standard": { validate: (value: unknown) => ({ value: `${value}!` }) } };
   const greet = defineWork({ result, defaults: { priority: 2 } });

@@ -101,7 +101,8 @@ export function limitsOf(journal: Journal, work: string): readonly FlowLimits[] 
     queues.flatMap((name) => release.queues?.[name] ?? []),
   );
   const declared = [...definitionsOf(journal, work).filter(({ queue }) => !queue), ...shared];
-  // Any call may have failed or been reset, and concurrent ones apply in either order.
+  // Any call may have failed or been reset, and concurrent ones apply in either order. A call for
+  // one group counts as one for all groups, which only widens what may have been in force.
   const own = journal.calls
     .filter(({ method, args }) => method === "setLimits" && queues.includes(args[0] as string))
     .flatMap(({ args }) => (args[1] ? patchOf(args[1] as LimitChanges) : []));

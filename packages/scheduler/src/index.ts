@@ -1,4 +1,4 @@
-export type { FlowLimits, LimitChanges } from "@mesh/concurrency";
+export type { FlowLimits, GroupLimitChanges, GroupLimits, LimitChanges } from "@mesh/concurrency";
 export type { Debounce, WaitReason } from "@mesh/concurrency/internal";
 export type { Diagnostic, Instant } from "@mesh/input";
 export { parseRetryAfter } from "@mesh/jobs";
@@ -17,7 +17,7 @@ export type {
   RescheduleOptions,
   RetryOptions,
 } from "./api/jobs.ts";
-export type { QueueCalls } from "./api/queues.ts";
+export type { GroupLimitsPage, GroupLimitsQuery, GroupScope, QueueCalls } from "./api/queues.ts";
 export type { RegisterCalls, Registered } from "./api/register.ts";
 export type { BackfillQuery, RunsQuery, ScheduleCalls } from "./api/schedules.ts";
 export type { MessageCalls, SendOptions, Sent } from "./api/send.ts";

@@ -1,6 +1,7 @@
 import pg from "pg";
 import { describe, onTestFinished } from "vitest";
 import type { StoreAt } from "../test/contracts/flow.ts";
+import { groupLimitsContract } from "../test/contracts/group-limits.ts";
 import { jobOptionsContract } from "../test/contracts/job-options.ts";
 import { limitChangesContract } from "../test/contracts/limit-changes.ts";
 import { sharedQueuesContract } from "../test/contracts/shared-queues.ts";
@@ -26,5 +27,6 @@ describe.skipIf(connectionString === undefined)("on a virtual clock", () => {
   jobOptionsContract("PostgreSQL", postgres);
   sharedQueuesContract("PostgreSQL", postgres);
   limitChangesContract("PostgreSQL", postgres);
+  groupLimitsContract("PostgreSQL", postgres);
   ungroupedOrderContract("PostgreSQL", postgres);
 });

@@ -83,6 +83,14 @@ const rows: readonly Row[] = [
     log: ["a1", "a2"],
   },
   {
+    title: "nothing, in a group with its own rate limit",
+    prepare: (s) =>
+      s.setLimits("outbox", { rateLimit: { starts: 1, perSeconds: 3600 } }, { group: "a" }),
+    act: async () => {},
+    hasGroups: true,
+    log: ["a1", "b1", "b2"],
+  },
+  {
     title: "cancels a Job, which leaves its start of a rate limit to the next",
     prepare: (s) => s.setLimits("outbox", { rateLimit: { starts: 2, perSeconds: 3600 } }),
     act: (s) => s.cancel("a2"),

@@ -26,6 +26,20 @@ create trigger notice_after_watch after update on dependencies for each row
 create trigger record_after_edge after insert on dependencies for each row
   execute function record_dependent();
 
+create table group_limits (
+  work text not null,
+  group_key text collate "C" not null,
+  concurrency integer,
+  starts integer,
+  per_seconds double precision,
+  primary key (work, group_key)
+);
+create index group_limits_by_name on group_limits (work, substr(group_key, 6))
+  where length(group_key) > 0;
+create index group_limits_rates on group_limits (work) where starts is not null;
+create trigger wake_after_group_limits after insert or delete or update on group_limits for each row
+  execute function wake_for_group_limits();
+
 create table handlers (
   work text not null,
   limits text,

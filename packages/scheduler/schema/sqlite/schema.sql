@@ -36,6 +36,44 @@ begin
     on conflict (namespace, id, created_at, kind, name) do update set at = excluded.at;
 end;
 
+create table mesh_group_limits (
+  work text not null,
+  group_key text not null,
+  concurrency int,
+  starts int,
+  per_seconds real,
+  primary key (work, group_key)
+);
+create index mesh_group_limits_by_name on mesh_group_limits (work, substr(group_key, 6))
+  where length(group_key) > 0;
+create trigger mesh_wake_on_first_group_limits after insert on mesh_group_limits
+begin
+  insert into mesh_turns (work, group_key, ready_at, only_for)
+    select new.work, new.group_key, 0, '[]'
+    where exists (select 1 from mesh_jobs
+      where work in (select new.work union select work from mesh_handlers where queue = new.work)
+      and group_key = new.group_key and lane = 'sorted' and due_at is not null and worker is null)
+    on conflict (work, group_key) do update set ready_at = 0, only_for = '[]';
+end;
+create trigger mesh_wake_on_new_group_limits after update on mesh_group_limits
+begin
+  insert into mesh_turns (work, group_key, ready_at, only_for)
+    select new.work, new.group_key, 0, '[]'
+    where exists (select 1 from mesh_jobs
+      where work in (select new.work union select work from mesh_handlers where queue = new.work)
+      and group_key = new.group_key and lane = 'sorted' and due_at is not null and worker is null)
+    on conflict (work, group_key) do update set ready_at = 0, only_for = '[]';
+end;
+create trigger mesh_wake_on_reset_group_limits after delete on mesh_group_limits
+begin
+  insert into mesh_turns (work, group_key, ready_at, only_for)
+    select old.work, old.group_key, 0, '[]'
+    where exists (select 1 from mesh_jobs
+      where work in (select old.work union select work from mesh_handlers where queue = old.work)
+      and group_key = old.group_key and lane = 'sorted' and due_at is not null and worker is null)
+    on conflict (work, group_key) do update set ready_at = 0, only_for = '[]';
+end;
+
 create table mesh_handlers (
   work text primary key,
   limits text,

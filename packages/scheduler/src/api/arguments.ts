@@ -1,5 +1,5 @@
 import type { Check } from "@mesh/input";
-import { flag, isLabel, isPlainMap, mapOf, oneOf, quote } from "@mesh/input";
+import { flag, isLabel, isPlainMap, mapOf, oneOf, quote, wholeNumber } from "@mesh/input";
 import { typeError } from "../model/errors.ts";
 import type { JobKey, ScheduleKey } from "../model/records.ts";
 import { identityOf } from "../model/schedule.ts";
@@ -56,6 +56,8 @@ const OPTIONS = {
   remove: { namespace, key: keyName, transaction: anyValue },
   pauseWork: { namespace, group: keyName, until: anyValue, reason: nameUpTo(200) },
   resumeWork: { namespace, group: keyName },
+  setLimits: { namespace, group: keyName },
+  groupLimits: { namespace, group: keyName, cursor: string, limit: wholeNumber(1, 1_000) },
   waitFor: {
     namespace,
     timeoutSeconds: duration,
@@ -83,6 +85,8 @@ export type Call = keyof typeof OPTIONS;
 const MAY_BE_UNDEFINED: Partial<Record<Call, readonly string[]>> = {
   pauseWork: ["until", "reason"],
   resumeWork: [],
+  setLimits: [],
+  groupLimits: ["cursor", "limit"],
   sync: ["owner"],
 };
 

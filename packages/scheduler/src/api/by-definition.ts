@@ -67,6 +67,7 @@ type Call =
   | "pauseWork"
   | "resumeWork"
   | "setLimits"
+  | "groupLimits"
   | "jobs"
   | `${"retry" | "cancel" | "promote" | "delete"}Many`;
 
@@ -91,6 +92,7 @@ export function acceptingDefinitions<Calls extends Record<Call, unknown>>(
     pauseWork: nameOf,
     resumeWork: nameOf,
     setLimits: nameOf,
+    groupLimits: nameOf,
     jobs: withName,
     retryMany: withName,
     cancelMany: withName,

@@ -1,10 +1,10 @@
-import type { LimitChanges } from "@mesh/concurrency";
+import type { GroupLimitChanges, LimitChanges } from "@mesh/concurrency";
 import { type Check, mapOf, oneOf } from "@mesh/input";
 import { isTerminalJob } from "@mesh/jobs";
 import { type ChartRange, FILTERS_OF_ROUTE } from "@mesh/views";
 import type { FlowCalls } from "../api/flow.ts";
 import type { DeleteCalls, ManageCalls, PromoteCalls } from "../api/jobs.ts";
-import type { QueueCalls } from "../api/queues.ts";
+import type { GroupScope, QueueCalls } from "../api/queues.ts";
 import { cached } from "../inspect/cache.ts";
 import {
   DASHBOARD_FIELDS,
@@ -21,6 +21,7 @@ import {
 } from "../inspect/list-page.ts";
 import { type BulkFilter, type BulkVerb, bulkStep } from "../manage/bulk.ts";
 import { readRefusals } from "../manage/refusals.ts";
+import { typeError } from "../model/errors.ts";
 import type { JobHandlers } from "../model/handler-context.ts";
 import { RANGES } from "../model/tally.ts";
 import { readSeries } from "../monitor/activity.ts";
@@ -93,6 +94,8 @@ const LIMIT_FIELDS = [
   "ordered",
 ];
 
+const GROUP_LIMIT_FIELDS = [...SCOPE, "perGroup", "starts", "perSeconds"];
+
 const MONITOR_ROUTES: readonly Route[] = [
   get(/^queue\/overview$/, [], async ({ ready }) => {
     const runtime = await ready();
@@ -159,6 +162,15 @@ export function queueRoutes(
     post(/^queues\/([^/]+)\/reset-limits$/, [], (_, name) =>
       calls.setLimits(name, null).then(empty),
     ),
+    get(/^queues\/([^/]+)\/group-limits$/, [...SCOPE, "cursor", "limit"], (_, name, query) =>
+      calls.groupLimits(name, { ...query, ...limitOf(query) }),
+    ),
+    post(/^queues\/([^/]+)\/group-limits$/, GROUP_LIMIT_FIELDS, (_, name, query) =>
+      calls.setLimits(name, limitsOf(query) as GroupLimitChanges, groupOf(query)).then(empty),
+    ),
+    post(/^queues\/([^/]+)\/reset-group-limits$/, SCOPE, (_, name, query) =>
+      calls.setLimits(name, null, groupOf(query)).then(empty),
+    ),
     get(/^workers$/, [], () => calls.workers()),
     get(/^jobs\/([^/]+)\/why$/, NAMESPACE, async (_, id, query) => ({
       why: (await calls.whyJob(id, query)) ?? null,
@@ -209,6 +221,11 @@ const bulkFilterOf = (query: Query): BulkFilter => ({
   ...filterOf(query),
   dryRun: flagOf(query, "dryRun"),
 });
+
+function groupOf({ group, namespace = "default" }: Query): GroupScope {
+  if (group !== undefined) return { group, namespace };
+  throw typeError("invalidArgument", "group is missing: give the name of a group");
+}
 
 /** Text that is no number stays text, so that `setLimits` refuses it under the field's name. */
 function limitsOf(query: Query): LimitChanges {

@@ -1,4 +1,4 @@
-import type { FlowLimits } from "@mesh/concurrency";
+import { decideStarts, type FlowLimits, type GroupLimits } from "@mesh/concurrency";
 import { decideWait, type WaitFacts, type WaitReason } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { deadlineOf, type JobWaitFor, type Snooze } from "@mesh/jobs";
@@ -111,6 +111,9 @@ export async function explainJobWait(
     group: job.spec.group,
     snooze: job.snooze,
     limits,
+    ownLimits: group?.ownLimits,
+    // Without the limits of the queue, only the group's own can be the reason.
+    isAtOwnRate: decideStarts({ limits: {}, handler, group, now }).reason === "rateLimit",
     pauses,
     isDue: dueAt <= now,
     isAtProcessLimit,
@@ -222,6 +225,8 @@ interface Circumstances {
   readonly group: string | undefined;
   readonly snooze: Snooze | undefined;
   readonly limits: FlowLimits;
+  readonly ownLimits: GroupLimits | undefined;
+  readonly isAtOwnRate: boolean;
   readonly pauses: ReadonlyMap<string, WorkPause>;
   readonly isDue: boolean;
   readonly isAtProcessLimit: boolean;
@@ -230,7 +235,7 @@ interface Circumstances {
 }
 
 function describeWait(reason: WaitReason, circumstances: Circumstances): string {
-  const { work, queue, group, limits, pauses } = circumstances;
+  const { work, queue, group, limits, ownLimits, pauses } = circumstances;
   const { isDue, isAtProcessLimit, isLocked, hasPredecessor } = circumstances;
   const { concurrency, rateLimit } = limits;
   const inGroup = `${queue} in the group ${group}`;
@@ -255,12 +260,18 @@ function describeWait(reason: WaitReason, circumstances: Circumstances): string 
     }
     case "ordered":
       return `waits for an earlier Job of ${group === undefined ? queue : inGroup}`;
-    case "groupLimit":
-      return `waits because ${inGroup} is at its limit of ${concurrency?.perGroup} at a time`;
+    case "groupLimit": {
+      const own = ownLimits?.concurrency?.perGroup;
+      const limit = own ? `own limit of ${own}` : `limit of ${concurrency?.perGroup}`;
+      return `waits because ${inGroup} is at its ${limit} at a time`;
+    }
     case "globalLimit":
       return `waits because ${queue} is at its limit of ${concurrency?.global} at a time`;
     case "rateLimit": {
-      const rate = `${rateLimit?.starts} per ${rateLimit?.perSeconds} s`;
+      const own = circumstances.isAtOwnRate ? ownLimits?.rateLimit : undefined;
+      const { starts, perSeconds } = own ?? rateLimit ?? {};
+      const rate = `${starts} per ${perSeconds} s`;
+      if (own) return `waits because ${inGroup} is at its own rate limit of ${rate}`;
       return `waits because ${rateLimit?.perGroup ? inGroup : queue} is limited to ${rate}`;
     }
     case "noWorker":

@@ -23,6 +23,9 @@ export function groupOfKey(key: string): { readonly namespace: string; readonly 
   return { namespace: key.slice(key.indexOf(":") + 1, slash), name: key.slice(slash + 1) };
 }
 
+/** A group's key without its hash: `namespace/name`, by which lists are sorted. */
+export const groupPathOf = (key: string): string => key.slice(key.indexOf(":") + 1);
+
 /** The flow-control columns of a new Job; undefined if it uses none. */
 export function flowColumns(
   namespace: string,

@@ -1,10 +1,10 @@
-import type { FlowLimits, FlowUsage } from "@mesh/concurrency";
+import { decideStarts, type FlowLimits, type FlowUsage, type GroupLimits } from "@mesh/concurrency";
 import { decideBacklog, type WaitFacts } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import type { GroupLoad, LimitUse } from "@mesh/views";
 import { groupBy, sumOf } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
-import type { LeasedJob, RateStarts, Scope } from "../stores/flow.ts";
+import type { GroupLimitsRecord, LeasedJob, RateStarts, Scope } from "../stores/flow.ts";
 import type { QueueEntry } from "../stores/queue-directory.ts";
 import type { InternalStore } from "../stores/store.ts";
 import type { Waiting } from "./backlog.ts";
@@ -39,18 +39,24 @@ const CHECKED_GROUPS = 1_000;
 
 /**
  * For each handler, why its Jobs wait, by the rules of the claim, and how much of its limits is in
- * use. Only rate limits and ordering need more than the facts, and all handlers share those reads.
+ * use. Only groups, rate limits and ordering need more than the facts, and all handlers share
+ * those reads.
  */
 export async function readLoads(
   store: InternalStore,
   all: readonly HandlerFacts[],
 ): Promise<readonly HandlerLoad[]> {
   const { flow } = store;
-  const metered = all.flatMap(({ queue }) => (limitsOf(queue).rateLimit ? queue.name : []));
+  const own = groupBy(await flow.groupLimits(all.flatMap(activeGroups)), ({ work }) => work);
+  const isMetered = (queue: QueueEntry): boolean =>
+    Boolean(
+      limitsOf(queue).rateLimit ?? own.get(queue.name)?.some(({ limits }) => limits.rateLimit),
+    );
+  const metered = all.flatMap(({ queue }) => (isMetered(queue) ? queue.name : []));
   const starts = groupBy(await flow.starts([...new Set(metered)]), ({ work }) => work);
   const handlers = all.map((facts) => ({
     facts,
-    usages: usagesOf(facts, starts.get(facts.queue.name) ?? []),
+    usages: usagesOf(facts, starts.get(facts.queue.name) ?? [], own.get(facts.queue.name) ?? []),
   }));
   const found: (readonly Scope[])[] = [];
   for (const isShared of [false, true]) {
@@ -73,15 +79,25 @@ export async function readLoads(
 
 const limitsOf = ({ limits = "{}" }: QueueEntry): FlowLimits => JSON.parse(limits);
 
+/** The groups that have queued or running Jobs. */
+function activeGroups({ queue, census, leases }: HandlerFacts): readonly Scope[] {
+  const keys = new Set([...census.rows, ...leases].map(({ groupKey }) => groupKey));
+  keys.delete(NO_GROUP);
+  return Array.from(keys, (groupKey) => ({ work: queue.name, groupKey }));
+}
+
 function usagesOf(
   { queue, paused, census, leases }: HandlerFacts,
   starts: readonly RateStarts[],
+  own: readonly GroupLimitsRecord[],
 ): Usages {
+  const ownLimits = new Map<string, GroupLimits>(own.map((one) => [one.groupKey, one.limits]));
   const unused = (key: string) => ({
     queued: 0,
     running: 0,
     starts: [] as RateStarts[],
     pausedUntil: paused.has(key) ? Infinity : undefined,
+    ownLimits: ownLimits.get(key),
   });
   const handler = { ...unused(NO_GROUP), running: leases.length };
   const limits = limitsOf(queue);
@@ -157,8 +173,14 @@ function waitingOf(
   };
   const isLimitedPerProcess = isProcessLimitTheCause(limits, workers);
   const waiting: Waiting[] = [];
-  const add = (reason: Waiting["reason"], count: number, key: string = NO_GROUP): void => {
-    const groupKey = ofGroup[reason] ? key : NO_GROUP;
+  const add = (
+    reason: Waiting["reason"],
+    count: number,
+    key: string = NO_GROUP,
+    ready = 0,
+  ): void => {
+    const isOwnRate = reason === "rateLimit" && isAtOwnRate(groups.get(key), ready, now);
+    const groupKey = ofGroup[reason] || isOwnRate ? key : NO_GROUP;
     const queue = isShared && reason !== "noWorker" ? name : undefined;
     const isAtProcessLimit = reason === "workersBusy" && isLimitedPerProcess;
     const cause = { work, queue, groupKey, reason, isAtProcessLimit };
@@ -180,9 +202,16 @@ function waitingOf(
   decideBacklog({ limits, handler, workers, now }, due).forEach(({ ready, reason }, i) => {
     const { key, count } = due[i] as (typeof due)[number];
     add("ready", ready);
-    add(reason, count - ready, key);
+    add(reason, count - ready, key, ready);
   });
   return waiting;
+}
+
+/** Whether a group's own rate limit holds it back once its ready Jobs have started. */
+function isAtOwnRate(group: FlowUsage | undefined, ready: number, now: Instant): boolean {
+  const rateLimit = group?.ownLimits?.rateLimit;
+  if (!group || !rateLimit) return false;
+  return decideStarts({ limits: { rateLimit }, handler: group, now }).count <= ready;
 }
 
 /** Whether `perProcess` keeps a free slot unused, or more slots would help no worker. */
@@ -211,12 +240,15 @@ function limitUses(
     }
     uses.push({ kind, limit, used, perSeconds });
   };
+  // A group with its own limit uses none of the queue's limit per group.
+  const without = (kind: keyof GroupLimits): readonly FlowUsage[] =>
+    [...groups.values()].filter(({ ownLimits }) => !ownLimits?.[kind]);
   add("global", concurrency.global, [handler]);
   add("perProcess", concurrency.perProcess, workers);
   if (ordered) add("ordered", 1, groups.values());
-  else add("perGroup", concurrency.perGroup, groups.values());
+  else add("perGroup", concurrency.perGroup, without("concurrency"));
   const { starts, perSeconds, perGroup } = rateLimit ?? {};
-  if (perGroup) add("ratePerGroup", starts, groups.values(), perSeconds);
+  if (perGroup) add("ratePerGroup", starts, without("rateLimit"), perSeconds);
   else add("rate", starts, [handler], perSeconds);
   return uses;
 }

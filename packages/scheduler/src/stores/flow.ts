@@ -1,3 +1,4 @@
+import type { GroupLimitChanges, GroupLimits } from "@mesh/concurrency";
 import type { LimitPatch } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord, JobWrite, KeptJobs } from "../model/records.ts";
@@ -48,6 +49,11 @@ export interface WorkPause {
   readonly reason?: string | undefined;
 }
 
+/** The limits that a group has of its own. `work` is the name of its queue. */
+export interface GroupLimitsRecord extends Scope {
+  readonly limits: GroupLimits;
+}
+
 /** A number of Job starts that count against a rate limit until `expiresAt`. */
 export interface RateStarts {
   readonly groupKey: string;
@@ -63,6 +69,8 @@ export interface HandlerState extends Pick<HandlerRecord, "limits"> {
    */
   readonly isShared?: boolean | undefined;
   readonly hasPauses: boolean;
+  /** A group of the queue has limits of its own. */
+  readonly hasGroupLimits?: boolean | undefined;
   readonly hasUngroupedJobs: boolean;
   /** An unfinished Job has a debounce key. */
   readonly hasDebouncedJobs?: boolean | undefined;
@@ -83,6 +91,11 @@ export interface FlowTransaction {
   /** The number of leases by group key. A store may count only those of `groupKeys`. */
   countLeases(work: string, groupKeys?: readonly string[]): Promise<ReadonlyMap<string, number>>;
   pauses(work: string, groupKeys: readonly string[]): Promise<ReadonlyMap<string, WorkPause>>;
+  /** The own limits of those groups that have some, by group key. */
+  groupLimits(
+    work: string,
+    groupKeys: readonly string[],
+  ): Promise<ReadonlyMap<string, GroupLimits>>;
   /**
    * The starts that count against the rate limit for these groups and expire within `expiry`. A
    * store may sum them under their earliest expiry, so the result holds only at `expiry.after`.
@@ -163,7 +176,7 @@ export interface FlowTransaction {
 /** The reads that are needed to decide whether a Job of a queue may start. */
 export type QueueReads = Pick<
   FlowTransaction,
-  "handler" | "countLeases" | "pauses" | "starts" | "predecessors"
+  "handler" | "countLeases" | "pauses" | "groupLimits" | "starts" | "predecessors"
 >;
 
 export interface FlowStore {
@@ -188,6 +201,19 @@ export interface FlowStore {
   saveHandlers(handlers: readonly HandlerRecord[]): Promise<void>;
   /** Like `saveHandlers`, but adds to the override of a queue's limits, or clears it. */
   saveOverride(queue: string, patch: LimitPatch | undefined): Promise<void>;
+  /**
+   * Changes a group's own limits, or with `null` removes them, and wakes the group. It atomically
+   * converts the group's counted starts if its rate limit has changed.
+   */
+  saveGroupLimits(group: Scope, changes: GroupLimitChanges | null): Promise<void>;
+  /** The records of those `groups` that have limits of their own. */
+  groupLimits(groups: readonly Scope[]): Promise<readonly GroupLimitsRecord[]>;
+  /** Up to `limit` records of a queue whose `groupPathOf` follows `after`, in that order. */
+  listGroupLimits(
+    queue: string,
+    after: string,
+    limit: number,
+  ): Promise<readonly GroupLimitsRecord[]>;
   /**
    * Stores a pause, unless the scope's current one lasts longer. With `undefined`, it ends the
    * scope's pause for every handler of the queue.

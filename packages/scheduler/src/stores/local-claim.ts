@@ -1,4 +1,5 @@
 import { decideStarts, type FlowLimits, type StartDecision } from "@mesh/concurrency";
+import { limitsOfGroup, type Rate, totalRateOf } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { groupBy, interleave, sumOf } from "../model/collections.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
@@ -12,7 +13,7 @@ import type {
   ServedQueue,
 } from "./exchange.ts";
 import { fairnessOf, SHARE, shareOf, withOffers } from "./fairness.ts";
-import type { FlowTransaction, WorkerRecord } from "./flow.ts";
+import type { FlowTransaction, HandlerState, RateStarts, WorkerRecord } from "./flow.ts";
 import { MAX_LIST_BYTES } from "./listing.ts";
 import {
   type Candidate,
@@ -50,7 +51,14 @@ const RATE_MARGIN = { fraction: 0.05, maxMs: 50 };
  */
 const RATE_ROWS = 1_000;
 
-type FlowMethods = "handler" | "promote" | "countLeases" | "pauses" | "starts" | "addStarts";
+type FlowMethods =
+  | "handler"
+  | "promote"
+  | "countLeases"
+  | "pauses"
+  | "groupLimits"
+  | "starts"
+  | "addStarts";
 
 /** What one exchange reads and writes for one queue, while other claims are excluded. */
 export interface QueueTransaction extends PickTransaction, Pick<FlowTransaction, FlowMethods> {
@@ -202,11 +210,14 @@ async function inspectQueue({ now }: Claim, queue: QueueClaim): Promise<Inspecte
     await tx.promoteTurns(MAX_PROMOTED);
   }
   const usage = await readUsage(tx, name, state, now);
-  const limits = state.limits === undefined ? undefined : usage.limits;
+  const limits = hasLimits(state) ? usage.limits : undefined;
   const kind = limitsReport(limits, state.hasDebouncedJobs === true);
   queue.report = { ...report, ...kind, prefetch: kind.isLimited ? "none" : "any" };
   return { tx, works, state, usage, isOrdered: usage.limits.ordered === true, now };
 }
+
+const hasLimits = ({ limits, hasGroupLimits }: HandlerState): boolean =>
+  limits !== undefined || hasGroupLimits === true;
 
 /** How many Jobs each limit lets this worker start. `room` is the capacity of all workers. */
 interface Allowance {
@@ -228,7 +239,7 @@ async function countRoom(
   const { shareUsed, overtaken } = fairnessOf(request, now);
   const global = limits.concurrency?.global;
   const lacked = tx.members.filter((work) => !works.includes(work) && !overtaken.includes(work));
-  const isContended = global !== undefined || (state.limits !== undefined && lacked.length > 0);
+  const isContended = global !== undefined || (hasLimits(state) && lacked.length > 0);
   const workers = isContended ? await tx.workers() : [];
   const othersWith = (handlers: readonly string[]): typeof workers =>
     workers.filter(({ id, works }) => id !== worker && handlers.some((one) => works.includes(one)));
@@ -277,7 +288,7 @@ async function countOtherSlots(
 async function holdJobs(
   { request, now, free }: Claim,
   queue: QueueClaim,
-  { usage: { limits } }: Inspected,
+  { state, usage }: Inspected,
   picked: readonly (readonly Candidate[])[],
 ): Promise<void> {
   const jobs = interleave(picked);
@@ -288,19 +299,35 @@ async function holdJobs(
   queue.jobs = queue.jobs.concat(jobs.flatMap(({ seq }) => held.get(seq) ?? []));
   free[reserves(queue) ? "ahead" : "slots"] -= held.size;
   free[reserves(queue) ? "bytes" : "leaseBytes"] -= sumOf(jobs, ({ bytes }) => bytes);
-  if (limits.rateLimit === undefined) return;
+  if (usage.limits.rateLimit === undefined && !state.hasGroupLimits) return;
 
-  const { perSeconds, perGroup } = limits.rateLimit;
+  // A Job past its deadline uses none of the rate limit: the worker fails it without a start.
+  const starting = jobs.filter(({ seq }) => (held.get(seq)?.record.wakeAt ?? Infinity) > now);
+  const groups = [...groupBy(starting, ({ groupKey }) => groupKey)].filter(
+    ([key]) => key !== NO_GROUP,
+  );
+  const own = await usage.ownLimits(groups.map(([key]) => key));
+  const counted = (
+    groupKey: string,
+    count: number,
+    rate: Rate | undefined,
+  ): readonly RateStarts[] =>
+    rate && count > 0 ? [{ groupKey, count, expiresAt: expiryOf(rate, now, startsAtOnce) }] : [];
+  const starts = [
+    ...counted(NO_GROUP, starting.length, totalRateOf(usage.limits)),
+    ...groups.flatMap(([key, { length }]) =>
+      counted(key, length, limitsOfGroup(usage.limits, own.get(key)).rate),
+    ),
+  ];
+  if (starts.length > 0) await queue.tx.addStarts(queue.request.name, starts);
+}
+
+/** Until when a start at `now` counts against the rate limit. */
+function expiryOf({ perSeconds }: Rate, now: Instant, startsAtOnce: boolean | undefined): Instant {
   const windowMs = perSeconds * 1000;
   const marginMs = startsAtOnce ? 0 : Math.min(windowMs * RATE_MARGIN.fraction, RATE_MARGIN.maxMs);
   const stepMs = startsAtOnce ? 1 : Math.ceil(windowMs / RATE_ROWS);
-  const expiresAt = Math.ceil((now + windowMs + marginMs) / stepMs) * stepMs;
-  // A Job past its deadline uses none of the rate limit: the worker fails it without a start.
-  const starting = jobs.filter(({ seq }) => (held.get(seq)?.record.wakeAt ?? Infinity) > now);
-  const starts = [...groupBy(starting, ({ groupKey }) => (perGroup ? groupKey : NO_GROUP))]
-    .filter(([groupKey]) => !perGroup || groupKey !== NO_GROUP)
-    .map(([groupKey, { length }]) => ({ groupKey, count: length, expiresAt }));
-  await queue.tx.addStarts(queue.request.name, starts);
+  return Math.ceil((now + windowMs + marginMs) / stepMs) * stepMs;
 }
 
 function reportsOf({ request, now }: Claim, queues: readonly QueueClaim[]): readonly QueueReport[] {

@@ -188,7 +188,8 @@ async function takeTurn(
   // The group's first Job was left for another worker, so the group keeps its position. Otherwise
   // that worker would see other groups ahead, and leave the capacity to this one in turn.
   if (hasLeftHead) return { jobs, hasMore: hasMore && jobs.length > 0 };
-  if (group && groupRoom(queue, { running: group.running + jobs.length }).count === 0) {
+  const after = group && { running: group.running + jobs.length, ownLimits: group.ownLimits };
+  if (after && groupRoom(queue, after).count === 0) {
     return { jobs, hasMore: false, end: { groupKey, readyAt: Infinity } };
   }
   const lacked = queue.tx.members.filter((work) => !queue.works.includes(work));

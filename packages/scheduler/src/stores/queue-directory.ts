@@ -143,4 +143,8 @@ export function rateChanges({
   });
 }
 
+/** The limits in force for the queue `name`, given all stored records. */
+export const queueLimitsOf = (records: readonly HandlerRecord[], name: string): FlowLimits =>
+  limitsOf(limitsInForce(records.find(({ work }) => work === name) ?? { work: name }));
+
 const limitsOf = (text = NO_LIMITS): FlowLimits => JSON.parse(text);

@@ -1,5 +1,6 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { FlowLimits } from "../../src/index.ts";
+import { groupKeyOf } from "../../src/model/flow-keys.ts";
 import {
   addBlockedGroups,
   BLOCKERS,
@@ -58,6 +59,15 @@ async function setUp(limits: FlowLimits) {
     ...driver,
     clock,
     analyze: () => pool.query(`analyze ${schema}.jobs, ${schema}.turns`),
+    /** Gives the groups `group-0` and onwards both limits, which no test reaches. */
+    async limitGroups(count: number): Promise<void> {
+      const keys = Array.from({ length: count }, (_, i) => groupKeyOf("default", `group-${i}`));
+      await pool.query(
+        `insert into ${schema}.group_limits (work, group_key, concurrency, starts, per_seconds)
+        select 'a', unnest($1::text[]), 30, 1000, 60`,
+        [keys],
+      );
+    },
     async holdSnapshot(): Promise<void> {
       const client = await admin.connect();
       onTestFinished(() => client.release(true));
@@ -167,6 +177,24 @@ it("a priority for each Job costs at most twice the pages of plain Jobs", async 
   }
   expect(pages[1]).toBeLessThan(2 * (pages[0] as number));
 });
+
+it.each<[string, FlowLimits]>([
+  ["without limits", {}],
+  ["with a limit per group", { concurrency: { perGroup: 20 } }],
+  ["with a rate per group", { rateLimit: { starts: 500, perSeconds: 60, perGroup: true } }],
+])(
+  "10 000 groups with their own limits at most double the pages of a queue %s",
+  async (_, limits) => {
+    const pages: number[] = [];
+    for (const count of [0, 10_000]) {
+      const queue = await setUp(limits);
+      await queue.limitGroups(count);
+      await queue.enqueue(2_000, (i) => ({ work: "a", group: `group-${(i % 50) * 200}` }));
+      pages.push(await queue.pagesPerJob());
+    }
+    expect(pages[1]).toBeLessThanOrEqual(2 * (pages[0] as number));
+  },
+);
 
 it("under an old snapshot, a claim costs no more after many claims of single priorities", async () => {
   const queue = await setUp({});

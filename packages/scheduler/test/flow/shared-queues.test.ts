@@ -1,3 +1,4 @@
+import { groupLimitsContract } from "../contracts/group-limits.ts";
 import { limitChangesContract } from "../contracts/limit-changes.ts";
 import { sharedQueuesContract } from "../contracts/shared-queues.ts";
 import { ungroupedOrderContract } from "../contracts/ungrouped-order.ts";
@@ -6,7 +7,12 @@ import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();
 
-for (const contract of [sharedQueuesContract, limitChangesContract, ungroupedOrderContract]) {
+for (const contract of [
+  sharedQueuesContract,
+  limitChangesContract,
+  groupLimitsContract,
+  ungroupedOrderContract,
+]) {
   contract("memory", memoryStore);
   contract("SQLite", (now) => sqliteStore(":memory:", { now }));
 }

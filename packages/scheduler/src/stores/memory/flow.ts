@@ -1,8 +1,14 @@
-import { carryStarts } from "@mesh/concurrency/internal";
+import type { GroupLimitChanges, GroupLimits } from "@mesh/concurrency";
+import {
+  carryQueueStarts,
+  carryStarts,
+  changeGroupLimits,
+  groupRateChange,
+} from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
-import { groupBy } from "../../model/collections.ts";
-import { NO_GROUP } from "../../model/flow-keys.ts";
+import { compare, groupBy } from "../../model/collections.ts";
+import { groupPathOf, NO_GROUP } from "../../model/flow-keys.ts";
 import { isLeased, isQueued } from "../../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import type { ExchangeRequest, ExchangeResult, ServedQueue } from "../exchange.ts";
@@ -21,6 +27,7 @@ import { type NewsListener, pauseNotice, type Topic } from "../notifications.ts"
 import {
   keepingOverrides,
   limitsInForce,
+  queueLimitsOf,
   type RecordChange,
   rateChanges,
   withOverride,
@@ -41,6 +48,8 @@ interface FlowTables {
   readonly jobs: Tables["jobs"];
   readonly handlers: Map<string, HandlerRecord>;
   readonly pauses: Map<string, Scope & WorkPause>;
+  /** The own limits of groups, by queue and then by group. */
+  readonly groupLimits: Map<string, Map<string, GroupLimits>>;
   /** The starts that count against rate limits, by queue and then by group. */
   readonly starts: Map<string, Map<string, readonly (Scope & RateStarts)[]>>;
 }
@@ -52,8 +61,14 @@ export function memoryFlow(
   save: InternalStore["saveJobs"],
 ): MemoryFlow {
   const { jobs } = all;
-  const tables: FlowTables = { jobs, handlers: new Map(), pauses: new Map(), starts: new Map() };
-  const { handlers, pauses, starts } = tables;
+  const tables: FlowTables = {
+    jobs,
+    handlers: new Map(),
+    pauses: new Map(),
+    groupLimits: new Map(),
+    starts: new Map(),
+  };
+  const { handlers, pauses, groupLimits, starts } = tables;
   const workers = new Map<string, WorkerRecord>();
   const tx: FlowTransaction = {
     async addEdges(added) {
@@ -110,6 +125,22 @@ export function memoryFlow(
       handlersSync: () => [...handlers.values()],
       saveHandlers: (records) => saveRecords(keepingOverrides(records)),
       saveOverride: (queue, patch) => saveRecords(withOverride(queue, patch)),
+      async saveGroupLimits(group, changes) {
+        await transact(async () => saveGroupLimits(tables, group, changes, now()));
+        notify("jobs");
+        notify("changes");
+      },
+      groupLimits: async (groups) =>
+        groups.flatMap(({ work, groupKey }) => {
+          const limits = groupLimits.get(work)?.get(groupKey);
+          return limits ? { work, groupKey, limits: structuredClone(limits) } : [];
+        }),
+      listGroupLimits: async (work, after, limit) =>
+        [...(groupLimits.get(work) ?? [])]
+          .filter(([key]) => groupPathOf(key) > after)
+          .sort(([a], [b]) => compare(groupPathOf(a), groupPathOf(b)))
+          .slice(0, limit)
+          .map(([groupKey, limits]) => ({ work, groupKey, limits: structuredClone(limits) })),
       async setPause(scope, pause) {
         const key = pauseKey(scope);
         if (pause === undefined) {
@@ -190,9 +221,30 @@ function saveHandlers(tables: FlowTables, records: readonly HandlerRecord[], at:
   for (const { work, ...change } of changes) {
     const own = startsOf(tables, work);
     starts.delete(work);
-    addStarts(tables, work, carryStarts(own, change, at));
+    const ofGroups = tables.groupLimits.get(work) ?? new Map();
+    addStarts(tables, work, carryQueueStarts(own, change, ofGroups, at));
   }
   for (const record of records) handlers.set(record.work, record);
+}
+
+function saveGroupLimits(
+  tables: FlowTables,
+  { work, groupKey }: Scope,
+  changes: GroupLimitChanges | null,
+  at: Instant,
+): void {
+  const { handlers, groupLimits, starts } = tables;
+  const groups = groupLimits.get(work) ?? new Map<string, GroupLimits>();
+  groupLimits.set(work, groups);
+  const before = groups.get(groupKey);
+  const after = changeGroupLimits(before, changes);
+  if (after) groups.set(groupKey, after);
+  else groups.delete(groupKey);
+  const change = groupRateChange(queueLimitsOf([...handlers.values()], work), { before, after });
+  if (change === undefined) return;
+  const counted = starts.get(work)?.get(groupKey) ?? [];
+  starts.get(work)?.delete(groupKey);
+  addStarts(tables, work, carryStarts(counted, change, at));
 }
 
 const pauseKey = ({ work, groupKey }: Scope): string => `${work}\n${groupKey}`;
@@ -211,7 +263,7 @@ function indexesIn(tables: FlowTables, queue: string): readonly WorkIndex[] {
 
 /** The reads and writes of a claim. `work` is the name of a handler or of a shared queue. */
 function claimOperations(tables: FlowTables, now: () => Instant) {
-  const { jobs, handlers, starts } = tables;
+  const { jobs, handlers, groupLimits, starts } = tables;
   return {
     promote: async () => undefined,
     async handler(work) {
@@ -220,6 +272,7 @@ function claimOperations(tables: FlowTables, now: () => Instant) {
         limits: limitsInForce(handlers.get(work) ?? { work }),
         isShared: handlers.get(work)?.queue !== undefined,
         hasPauses: pausesOf(tables, work, now()).length > 0,
+        hasGroupLimits: Boolean(groupLimits.get(work)?.size),
         hasUngroupedJobs: hasDueRow(indexes, NO_GROUP, now()),
         hasDebouncedJobs: indexes.some(({ debounced }) => debounced.size > 0),
         nextDelayedAt: nextDelayedAt(indexes, now()),
@@ -233,6 +286,14 @@ function claimOperations(tables: FlowTables, now: () => Instant) {
     async pauses(work, keys) {
       const found = pausesOf(tables, work, now()).filter(({ groupKey }) => keys.includes(groupKey));
       return new Map(found.map((pause) => [pause.groupKey, pause]));
+    },
+    async groupLimits(work, keys) {
+      const found = new Map<string, GroupLimits>();
+      for (const key of keys) {
+        const limits = groupLimits.get(work)?.get(key);
+        if (limits) found.set(key, limits);
+      }
+      return found;
     },
     starts: async (work, keys, { through }) =>
       [...new Set(keys)]
@@ -258,7 +319,9 @@ function enqueueOperations(tables: FlowTables, now: () => Instant, notify: (topi
         job.flow?.uniqueKey === uniqueKey &&
         /^(pending|running)$/.test(job.status),
     );
-  const isControlled = (work: string): boolean => {
+  const isControlled = (job: JobRecord): boolean => {
+    const { work } = job;
+    if (tables.groupLimits.get(work)?.has(groupOf(job))) return true;
     const { limits, override, queue } = handlers.get(work) ?? {};
     return (limits ?? override ?? queue) !== undefined || pausesOf(tables, work, now()).length > 0;
   };
@@ -282,7 +345,7 @@ function enqueueOperations(tables: FlowTables, now: () => Instant, notify: (topi
         (job) =>
           !jobs.has(keyText(job)) &&
           !(job.flow?.uniqueKey && holderOf(job.work, job.flow.uniqueKey)) &&
-          !(isLeased(job) && isControlled(job.work)),
+          !(isLeased(job) && isControlled(job)),
       ),
     replace: (records) =>
       writeEach(records, (job) => jobs.get(keyText(job))?.version === job.version - 1),

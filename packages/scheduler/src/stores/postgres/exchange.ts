@@ -90,6 +90,7 @@ interface Finding extends Pick<QueueReport, "name" | "prefetch"> {
 interface Inspection extends Finding {
   readonly members: readonly string[] | null;
   readonly limits: FlowLimits | null;
+  readonly has_group_limits: boolean;
   readonly has_debounce: boolean;
   readonly is_paused: boolean;
   readonly fifo_at: Instant | null;
@@ -265,7 +266,7 @@ function reportsOf({ request, now }: Claim, report: Report): readonly QueueRepor
     // Merge in reverse, so that each handler keeps the first Job for which the claim left room to
     // other workers.
     const leftFor: LeftFor = Object.assign({}, ...rounds.map((one) => one.left_for).reverse());
-    const { limits, has_debounce } = facts;
+    const { limits, has_debounce, has_group_limits } = facts;
     const found: Findings = {
       isPaused: facts.is_paused,
       hasMore: last.has_more,
@@ -275,7 +276,10 @@ function reportsOf({ request, now }: Claim, report: Report): readonly QueueRepor
       isSkipped: !rounds.some(({ is_served }) => is_served),
       hasLeftRoom: Object.keys(leftFor).length > 0,
       // A claim never visits a blocked group, so assume one whenever the queue's settings allow it.
-      mayHaveBlockedJobs: has_debounce || Boolean(limits?.ordered || limits?.concurrency?.perGroup),
+      mayHaveBlockedJobs:
+        has_debounce ||
+        has_group_limits ||
+        Boolean(limits?.ordered || limits?.concurrency?.perGroup),
       nextAt: last.next_at === null || last.next_at === FOREVER ? Infinity : last.next_at,
     };
     const { state, nextAt } = stateOf(found, now);

@@ -4,6 +4,7 @@ import type { Row, Rows, Run } from "../database.ts";
 import type { FlowTransaction, RateStarts, WorkPause } from "../flow.ts";
 import { select } from "./builder.ts";
 import { type ClaimStatements, GROUP } from "./claim-statements.ts";
+import { groupRecordOf } from "./group-limits.ts";
 
 const groupRows = (keys: readonly string[]): Rows => ({
   columns: GROUP,
@@ -32,6 +33,7 @@ export function claimOperations(
         limits: (limits || undefined) as string | undefined,
         isShared: Boolean(row.is_shared),
         hasPauses: Boolean(row.has_pauses),
+        hasGroupLimits: Boolean(row.has_group_limits),
         hasDebouncedJobs: Boolean(row.has_debounced),
         hasUngroupedJobs: fifoAt <= at || row.first_group === NO_GROUP,
         nextDelayedAt: Math.min(delayedAt, fifoAt > at ? fifoAt : Infinity),
@@ -49,6 +51,10 @@ export function claimOperations(
       const pauseOf = (row: Row) =>
         ({ until: row.until_at, reason: row.reason ?? undefined }) as WorkPause;
       return new Map(rows.map((row) => [row.group_key as string, pauseOf(row)]));
+    },
+    async groupLimits(work, keys) {
+      const rows = await send(sql.groupLimits, [groupRows(keys), work]);
+      return new Map(rows.map(groupRecordOf).map(({ groupKey, limits }) => [groupKey, limits]));
     },
     starts: (work, keys, { after, through }) =>
       select<RateStarts>(send, sql.starts, [groupRows(keys), work, after, through]),

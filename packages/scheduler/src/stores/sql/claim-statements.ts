@@ -129,6 +129,7 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
       (select queue from ${handlers} where work = $1) as is_shared,
       exists (select 1 from ${table("work_pauses")}
         where ${has("work", "$1")} and until_at > $2) as has_pauses,
+      exists (select 1 from ${table("group_limits")} where work = $1) as has_group_limits,
       exists (select 1 from ${jobs} where ${has("work", "$1")} and debounce_key is not null
         and coalesce(due_at, lease_expires_at) is not null) as has_debounced,
       ${firstDueAt("fifo")} as fifo_at,
@@ -170,6 +171,10 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
       join ${table("work_pauses")} p on ${has("p.work", "$2")} and p.group_key = i."groupKey"
       where p.until_at > $3
       order by p.until_at`,
+
+    /** Lists the own limits of the groups $1 in the queue $2. */
+    groupLimits: `select g.* from ${rows(GROUP)} i
+      join ${table("group_limits")} g on g.work = $2 and g.group_key = i."groupKey"`,
 
     /**
      * Sums the rate-limited starts of each group in $1, in the queue $2, that expire after $3 and

@@ -1,4 +1,4 @@
-import { carryStarts } from "@mesh/concurrency/internal";
+import { carryQueueStarts } from "@mesh/concurrency/internal";
 import { groupBy } from "../../model/collections.ts";
 import { factsOf } from "../../model/job-state.ts";
 import { type JobKey, type JobRecord, type KeptJobs, keyText } from "../../model/records.ts";
@@ -27,6 +27,7 @@ import { claimOperations } from "./claim-operations.ts";
 import { claimStatements, GROUP, SCOPE } from "./claim-statements.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { flowStatements, HANDLER, KEY_LOCK, UNIQUE_KEY } from "./flow-statements.ts";
+import { findGroupLimits, sqlGroupLimits } from "./group-limits.ts";
 import { NEW_EDGE } from "./job-data-statements.ts";
 import { jobOf, keyRows, WORK } from "./job-rows.ts";
 import { type JobStatements, jobStatements } from "./job-statements.ts";
@@ -44,8 +45,13 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
   const sql = flowStatements(database);
   const ofJobs = jobStatements(database);
   const ofClaims = claimStatements(database);
-  const saveRecords = recordSaver(database, driver);
+  const lockHandlers = async (send: Run): Promise<readonly HandlerRecord[]> => {
+    await driver.lock?.(send, [HANDLERS_LOCK]);
+    return (await send(sql.handlers, [])).map(handlerOf);
+  };
+  const saveRecords = recordSaver(database, driver, lockHandlers);
   return {
+    ...sqlGroupLimits(database, driver, lockHandlers),
     async transact(work, transaction, insert) {
       /** The handlers for which this transaction has queued a Job. Their workers are notified. */
       const works = new Set<string>();
@@ -272,22 +278,23 @@ const START: Columns = [...WORK, ...GROUP];
 function recordSaver(
   database: SqlDatabase,
   driver: JobDriver,
+  lockHandlers: (send: Run) => Promise<readonly HandlerRecord[]>,
 ): (change: RecordChange) => Promise<void> {
   const { table, rows, now } = database;
   const sql = {
     ...flowStatements(database),
-    loadStarts: `select ${fields(START, "s")}
-      from ${rows(WORK)} i
-      join ${table("rate_starts")} s on s.work = i."work"`,
-    deleteStarts: `delete from ${table("rate_starts")}
-      where work in (select i."work" from ${rows(WORK)} i)`,
-    insertStarts: insert(database, table("rate_starts"), START),
+    takeStarts: `delete from ${table("rate_starts")}
+      where work in (select i."work" from ${rows(WORK)} i)
+      returning ${fields(START)}`,
+    // A queue's first rate limit is stored without its claim lock, while claims may be counting the
+    // starts of groups that have their own.
+    insertStarts: `${insert(database, `${table("rate_starts")} as s`, START)}
+      on conflict (work, group_key, expires_at) do update set count = s.count + excluded.count`,
   };
   return async (change) => {
     await database.transact(async (send) => {
       // Serialize writers: two that read the same old rate window would convert its starts twice.
-      await driver.lock?.(send, [HANDLERS_LOCK]);
-      const before = (await send(sql.handlers, [])).map(handlerOf);
+      const before = await lockHandlers(send);
       const stored = new Map(before.map((record) => [record.work, record]));
       const items = [...change(stored)].sort((a, b) => (a.work < b.work ? -1 : 1));
       const changes = rateChanges({ before, after: items });
@@ -299,13 +306,15 @@ function recordSaver(
       if (changes.length === 0) return;
 
       const works = [{ columns: WORK, items: changes }];
-      const found = await select<Scope & RateStarts>(send, sql.loadStarts, works);
+      const found = await select<Scope & RateStarts>(send, sql.takeStarts, works);
       if (found.length === 0) return;
       const byWork = groupBy(found, ({ work }) => work);
-      const carried = changes.flatMap(({ work, ...rates }) =>
-        carryStarts(byWork.get(work) ?? [], rates, now()).map((start) => ({ ...start, work })),
-      );
-      await send(sql.deleteStarts, works);
+      const own = groupBy(await findGroupLimits(database, send, found), ({ work }) => work);
+      const carried = changes.flatMap(({ work, ...rates }) => {
+        const limits = new Map(own.get(work)?.map((one) => [one.groupKey, one.limits]));
+        const starts = carryQueueStarts(byWork.get(work) ?? [], rates, limits, now());
+        return starts.map((start) => ({ ...start, work }));
+      });
       await send(sql.insertStarts, [{ columns: START, items: carried }]);
     });
     await database.notify("jobs");

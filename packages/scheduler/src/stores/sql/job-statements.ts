@@ -19,7 +19,9 @@ export type JobStatements = ReturnType<typeof jobStatements>;
 const hasControls = (table: Dialect["table"]): string => `(
   (select coalesce(h.limits, h.override, h.queue) from ${table("handlers")} h
     where h.work = i."work") is not null
-  or (select 1 from ${table("work_pauses")} p where p.work = i."work" limit 1) is not null)`;
+  or (select 1 from ${table("work_pauses")} p where p.work = i."work" limit 1) is not null
+  or (select 1 from ${table("group_limits")} g
+    where g.work = i."work" and g.group_key = i."groupKey") is not null)`;
 
 const NEXT_SKIPPED = "(select min(s.work) from skipped s where s.work > w.work)";
 

@@ -27,6 +27,7 @@ import { DROP_KEEP_CHILD, lockOut } from "./migrations/016-lock-out.ts";
 import { runTurns } from "./migrations/017-run-turns.ts";
 import { orderAndPatches } from "./migrations/018-order-and-patches.ts";
 import { firstStart } from "./migrations/019-first-start.ts";
+import { groupLimits } from "./migrations/020-group-limits.ts";
 import type { CompatibleMigration } from "./migrations/compatible.ts";
 import { usedByOlderProcess } from "./older-processes.ts";
 import { query, type SqliteDatabase } from "./statement.ts";
@@ -54,6 +55,7 @@ const MIGRATIONS: readonly Migration[] = [
   runTurns,
   orderAndPatches,
   firstStart,
+  groupLimits,
 ];
 
 /** The migrations that record no step. They run before `lockOut`, as a part of its step. */

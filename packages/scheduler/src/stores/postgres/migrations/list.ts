@@ -22,6 +22,7 @@ import { fence } from "./020-fence.ts";
 import { runTurns } from "./021-run-turns.ts";
 import { orderAndPatches } from "./022-order-and-patches.ts";
 import { firstStart } from "./023-first-start.ts";
+import { groupLimits } from "./024-group-limits.ts";
 import { revokeDefault } from "./call-privileges.ts";
 import type { WithLargeTable } from "./deferred.ts";
 import { FUNCTIONS, PUBLIC_CALLS, routines, TRIGGER_TABLES } from "./routines.ts";
@@ -74,6 +75,7 @@ const MIGRATIONS = [
   runTurns,
   orderAndPatches,
   firstStart,
+  groupLimits,
 ];
 
 /**
@@ -89,6 +91,7 @@ const LOCK_ORDER: readonly string[] = [
   "jobs",
   "job_view",
   "work_pauses",
+  "group_limits",
   "job_counts",
   "turns",
   "rate_starts",

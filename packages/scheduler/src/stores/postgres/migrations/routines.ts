@@ -62,6 +62,7 @@ export const TRIGGER_TABLES: readonly string[] = [
   "jobs",
   "handlers",
   "work_pauses",
+  "group_limits",
   "job_counts",
   "job_data",
   "dependencies",
@@ -239,7 +240,7 @@ const grantToWriters = (schema: string): string => `declare
       loop
         execute 'grant select, insert, update, delete
           on ${schema}.turns, ${schema}.key_locks, ${schema}.notices, ${schema}.sweeps,
-            ${schema}.requests
+            ${schema}.requests, ${schema}.group_limits
           to ' || writer;
         execute 'grant execute on function ${publicCallsIn(schema)} to ' || writer;
         execute 'grant select on ${schema}.handlers to ' || writer;

@@ -57,6 +57,7 @@ begin
       array[count(*) filter (where is_due and not reserves),
         count(*) filter (where is_due and reserves)],
       findings || array_agg(json_build_object('name', name, 'members', members, 'limits', limits,
+        'has_group_limits', has_group_limits,
         'has_debounce', has_debounce, 'prefetch', prefetch, 'fifo_at', fifo_at,
         'is_paused', is_paused, 'has_more', is_due, 'next_at', next_at))
     into due, unserved, findings
@@ -196,7 +197,7 @@ begin
   picks := row('{}', max_bytes, room.anywhere, room.other_works, room.other_slots, '{}');
   picked := mesh.pick_queue(q, r, quota, q.reserves, picks);
   picks := picked.picks;
-  if picks.jobs <> '{}' and q.limits -> 'rateLimit' is not null then
+  if picks.jobs <> '{}' and (q.limits -> 'rateLimit' is not null or q.has_group_rates) then
     perform mesh.record_starts(q, r, picks.jobs);
   end if;
   result.jobs := picks.jobs;

@@ -29,7 +29,8 @@ end $$;
 -- the planner makes it a part of its caller's statement.
 create or replace function mesh.inspect_queues(queues mesh.queue_request[], r mesh.claim_request)
 returns setof mesh.queue_facts language sql stable as $$
-  select asked, asked.name, members, heads.works, limits, is_ordered,
+  select asked, asked.name, members, heads.works, limits, has_group_limits, has_group_rates,
+    is_ordered,
     case when is_ordered then 1 else (limits #> '{concurrency,perGroup}')::int end as per_group,
     has_debounce, prefetch, asked.may_reserve and prefetch = 'any' as reserves, is_paused,
     not is_paused and (has_turns or least(own_at, timed_turn_at) <= r.now) is true as is_due,
@@ -39,8 +40,16 @@ returns setof mesh.queue_facts language sql stable as $$
     has_turns, fifo_at, turn_seq
   from unnest(queues) asked
   cross join lateral (
-    select case when h.work is null then asked.last_limits
-        else nullif(coalesce(h.override, h.limits)::jsonb, '{}') end as limits,
+    select (select true from mesh.group_limits
+      where work = asked.name order by group_key limit 1) is true as has_group_limits
+    offset 0) own
+  cross join lateral (
+    select coalesce(
+        nullif(case when h.work is null then asked.last_limits
+          else coalesce(h.override, h.limits)::jsonb end, '{}'),
+        case when has_group_limits then '{}'::jsonb end) as limits,
+      has_group_limits and (select true from mesh.group_limits
+        where work = asked.name and starts is not null limit 1) is true as has_group_rates,
       case when asked.is_shared then array(select work from mesh.handlers where queue = asked.name)
         when h.queue is null then array[asked.name] end as members
     from (select) one left join mesh.handlers h on h.work = asked.name
@@ -78,7 +87,8 @@ returns setof mesh.queue_facts language sql stable as $$
       offset 0) found) turns
   cross join lateral (
     select (limits @> '{"ordered": true}') is true as is_ordered,
-      mesh.prefetch_of(limits, has_debounce or paused_until is not null) as prefetch,
+      mesh.prefetch_of(limits, has_group_limits,
+        has_debounce or has_group_rates or paused_until is not null) as prefetch,
       -- Without handlers, they have moved to another queue and the worker has yet to learn of that.
       paused_until is not null or heads.works is null as is_paused,
       asked.is_shared or has_debounce or has_turns

@@ -21,10 +21,11 @@ declare
   process_room int := (q.limits #> '{concurrency,perProcess}')::int - (q.asked).running;
   global_room int;
   share_room int;
+  total jsonb := mesh.total_rate(q.limits);
   rate mesh.group_turn;
 begin
-  if q.limits -> 'rateLimit' is not null then
-    rate := mesh.rate_room(q, r, '');
+  if total is not null then
+    rate := mesh.rate_room(q, r, '', (total -> 'starts')::int, (total -> 'perSeconds')::float8);
   end if;
   if global is not null then
     global_room := global - (select count(*) from unnest(q.members) member, lateral (
@@ -88,67 +89,90 @@ declare
 begin
   return array(select turn::mesh.group_turn from (
     select name as group_key, part as wanted,
-      case when paused_until is null then least(slots, (rate).room) else 0 end as room,
-      slots,
+      case when paused_until is null then least(usage.slots, (rate).room) else 0 end as room,
+      usage.slots,
       greatest(paused_until, (rate).blocked_until) as blocked_until,
       array(select ctid from mesh.turns
         where work = q.name and group_key = name order by seq limit max_merged) as addresses
-    from unnest(groups, parts) as g (name, part), lateral (
+    from unnest(groups, parts) as g (name, part), mesh.limits_of_group(q, name) most, lateral (
       select
         max((select until_at from mesh.work_pauses
           where work = member and group_key = name and until_at > r.now)) as paused_until,
-        q.per_group - sum((select count(*)::int from (select from mesh.jobs
+        most.slots - sum((select count(*)::int from (select from mesh.jobs
           where work = member and group_key = name and group_key <> ''
             and lease_expires_at is not null
-          order by seq + 0 limit coalesce(q.per_group, 0)) leases)) as slots,
-        case when name <> '' and q.limits -> 'rateLimit' is not null
-          then mesh.rate_room(q, r, name) end as rate
+          order by seq + 0 limit coalesce(most.slots, 0)) leases)) as slots,
+        case when name <> '' and most.starts is not null
+          then mesh.rate_room(q, r, name, most.starts, most.per_seconds) end as rate
       from unnest(q.members) member
       where name <> '') usage) turn);
 end $$;
 
--- What the rate limit leaves to a group, or with '' to the whole queue. Null if it does not apply.
+-- The limits in force for a group: see limitsOfGroup in @mesh/concurrency. It does not rely on
+-- has_group_limits, because a raise that follows the inspection must not lose its turn.
+create or replace function mesh.limits_of_group(q mesh.queue_facts, of_group text)
+returns table (slots int, starts int, per_seconds float8) language sql stable as $$
+  select case when q.is_ordered then 1 else coalesce(own.concurrency, q.per_group) end,
+    coalesce(own.starts, (rate -> 'starts')::int),
+    coalesce(own.per_seconds, (rate -> 'perSeconds')::float8)
+  from (select case when q.limits @> '{"rateLimit": {"perGroup": true}}'
+    then q.limits -> 'rateLimit' end as rate) declared
+  left join lateral (select * from mesh.group_limits
+    where work = q.name and group_key = of_group and q.limits is not null
+    offset 0) own on true
+$$;
+
+-- The rate limit that counts the starts of the whole queue, or null.
+create or replace function mesh.total_rate(limits jsonb)
+returns jsonb language sql immutable as $$
+  select case when not limits @> '{"rateLimit": {"perGroup": true}}' then limits -> 'rateLimit' end
+$$;
+
+-- What a rate limit leaves to a group, or with '' to the whole queue.
 create or replace function mesh.rate_room(
-  q mesh.queue_facts, r mesh.claim_request, of_group text, out allowed mesh.group_turn)
+  q mesh.queue_facts, r mesh.claim_request, of_group text, starts int, per_seconds float8,
+  out allowed mesh.group_turn)
 language plpgsql stable as $$
 declare
   clock_skew_ms constant int := 1000;
-  rate jsonb := q.limits -> 'rateLimit';
 begin
-  if (rate @> '{"perGroup": true}') = (of_group <> '') then
-    select (rate -> 'starts')::int - coalesce(sum(count), 0), min(expires_at)
-    into allowed.room, allowed.blocked_until
-    from (select count, expires_at from mesh.rate_starts
-      where work = q.name and group_key = of_group and expires_at > r.now
-        -- Starts that expire later were counted by a clock that was ahead.
-        and expires_at <= r.now + mesh.elapsed_ms() + clock_skew_ms
-          + 2 * (rate -> 'perSeconds')::float8 * 1000
-      order by expires_at) recent;
-    allowed.blocked_until := case when allowed.room <= 0 then allowed.blocked_until end;
-  end if;
+  select starts - coalesce(sum(count), 0), min(expires_at)
+  into allowed.room, allowed.blocked_until
+  from (select count, expires_at from mesh.rate_starts
+    where work = q.name and group_key = of_group and expires_at > r.now
+      -- Starts that expire later were counted by a clock that was ahead.
+      and expires_at <= r.now + mesh.elapsed_ms() + clock_skew_ms + 2 * per_seconds * 1000
+    order by expires_at) recent;
+  allowed.blocked_until := case when allowed.room <= 0 then allowed.blocked_until end;
 end $$;
 
--- Counts the picked Jobs against the rate limit.
+-- Counts the picked Jobs against the rate limits of the whole queue and of their groups.
 create or replace function mesh.record_starts(
   q mesh.queue_facts, r mesh.claim_request, picked tid[])
 returns void language plpgsql as $$
 declare
-  is_per_group boolean := q.limits @> '{"rateLimit": {"perGroup": true}}';
-  window_ms float8 := (q.limits #> '{rateLimit,perSeconds}')::float8 * 1000;
-  -- A handler starts a little after its claim, so a start counts a little longer than its window.
-  margin_ms float8 := case when r.starts_at_once then 0 else least(window_ms * 0.05, 50) end
-    + case when r.is_clock_real then mesh.elapsed_ms() else 0 end;
-  -- Expiries are rounded up, so that a window has at most about 1000 rows.
-  step_ms bigint := case when r.starts_at_once then 1 else ceil(window_ms / 1000) end;
+  total_seconds float8 := mesh.total_rate(q.limits) -> 'perSeconds';
+  elapsed_ms float8 := case when r.is_clock_real then mesh.elapsed_ms() else 0 end;
 begin
-  insert into mesh.rate_starts as s (work, group_key, expires_at, count)
-  select q.name, case when is_per_group then group_key else '' end,
-    step_ms * ceil((r.now + window_ms + margin_ms) / step_ms), count(*)
-  from mesh.jobs
-  where ctid = any(picked) and (length(group_key) > 0 or not is_per_group)
+  with started as (
+    select group_key, count(*) from mesh.jobs
     -- The worker fails a Job that is past its deadline, and does not start it.
-    and coalesce(wake_at > r.now, true)
-  group by 2
+    where ctid = any(picked) and coalesce(wake_at > r.now, true)
+    group by group_key),
+  metered (group_key, count, window_ms) as (
+    select '', sum(count), total_seconds * 1000 from started having count(*) > 0
+    union all
+    select group_key, count, per_seconds * 1000 from started, mesh.limits_of_group(q, group_key)
+    where group_key <> '' and (total_seconds is null or q.has_group_rates))
+  insert into mesh.rate_starts as s (work, group_key, expires_at, count)
+  select q.name, group_key, step_ms * ceil((r.now + window_ms + margin_ms) / step_ms), count
+  from metered, lateral (select
+    -- A handler starts a little after its claim, so a start counts a little longer than its window.
+    elapsed_ms + case when r.starts_at_once then 0 else least(window_ms * 0.05, 50) end
+      as margin_ms,
+    -- Expiries are rounded up, so that a window has at most about 1000 rows.
+    case when r.starts_at_once then 1 else ceil(window_ms / 1000) end as step_ms) rounding
+  where window_ms is not null
   on conflict (work, group_key, expires_at) do update set count = s.count + excluded.count;
 end $$;
 
@@ -159,13 +183,15 @@ $$;
 
 -- Where a reserved Job may start without exceeding a limit: in any slot, only as the successor of
 -- an attempt of its queue, or nowhere.
-create or replace function mesh.prefetch_of(limits jsonb, needs_leases boolean)
+create or replace function mesh.prefetch_of(
+  limits jsonb, has_group_limits boolean, needs_leases boolean)
 returns text language sql as $$
   select case
     when needs_leases or limits -> 'rateLimit' is not null then 'none'
     when coalesce(limits #> '{concurrency,global}', limits #> '{concurrency,perProcess}') is null
       then 'any'
     when limits #> '{concurrency,perGroup}' is null and not limits @> '{"ordered": true}'
+      and not has_group_limits
       then 'successors'
     else 'none' end
 $$;

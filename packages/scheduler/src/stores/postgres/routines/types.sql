@@ -45,7 +45,11 @@ create type mesh.queue_facts as (
   -- All handlers of the queue, and those of them that this worker has.
   members text[],
   works text[],
+  -- Null if neither the queue nor one of its groups has limits.
   limits jsonb,
+  -- A group has limits of its own, and a group has its own rate limit.
+  has_group_limits boolean,
+  has_group_rates boolean,
   is_ordered boolean,
   per_group int,
   has_debounce boolean,

@@ -141,3 +141,27 @@ end $$;
 
 create trigger wake_after_new_limits after insert or update on mesh.handlers
 for each row execute function mesh.wake_for_limits();
+
+-- A group's own limits were set or reset. Its writer holds the lock of the queue, so a Job that
+-- this does not see yet is claimed under the new limits.
+create or replace function mesh.wake_for_group_limits() returns trigger
+language plpgsql :pinned_plans as $$
+declare
+  queue_name text := coalesce(new.work, old.work);
+  of_group text := coalesce(new.group_key, old.group_key);
+begin
+  :check_trigger_schema;
+  insert into mesh.turns (work, group_key)
+  select queue_name, of_group
+  from (select queue_name union all select work from mesh.handlers where queue = queue_name)
+    member (name),
+  lateral (select from mesh.jobs
+    where work = member.name and lane = 'sorted' and group_key = of_group
+      and due_at is not null and worker is null
+    order by priority desc, due_at, seq limit 1) waiting
+  limit 1;
+  return null;
+end $$;
+
+create trigger wake_after_group_limits after insert or update or delete on mesh.group_limits
+for each row execute function mesh.wake_for_group_limits();
