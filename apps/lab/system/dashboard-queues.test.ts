@@ -56,6 +56,30 @@ inChromium("queues in the dashboard", () => {
     expect((await queue("media"))?.limits).toEqual({ concurrency: { global: 8 } });
   });
 
+  it("sets, lists in pages, edits and resets the limits of single groups", async () => {
+    const { page, errors, scheduler } = await open("#/overview?work=thumbnail");
+    const group = "<b>007</b> & co";
+    const own = async () => (await scheduler.groupLimits("media", { group })).items[0]?.limits;
+    await doAction(page, "Set a group's limits", { "Group name": group, "at a time": "3" });
+    expect(await own()).toEqual({ concurrency: { perGroup: 3 } });
+    const rateLimit = { starts: 10, perSeconds: 60 };
+    for (let i = 10; i < 30; i += 1) {
+      await scheduler.setLimits("media", { rateLimit }, { group: `tenant-${i}` });
+    }
+    const section = page.getByRole("region", { name: "Groups with their own limits" });
+    await button(section, "Next groups").click();
+    await link(section, "tenant-29").waitFor();
+    await button(section, "Previous groups").click();
+    await link(section, group).waitFor();
+    await expectUsableInEveryLook(page);
+    await doAction(page, `Edit group ${group}`, { "at a time": "", starts: "10", seconds: "60" });
+    expect(await own()).toEqual({ rateLimit });
+    await doAction(page, `Reset group ${group}`);
+    expect(await own()).toBeUndefined();
+    await link(section, group).waitFor({ state: "detached" });
+    expect(errors).toEqual([]);
+  });
+
   it("leaves the order of groups as it is, by the code or by an override", async () => {
     const { page, scheduler, queue } = await open("#/overview?work=mail");
     await doAction(page, "Edit limits", { "in total": "3" });

@@ -14,6 +14,8 @@ export type {
   ChartRange,
   FailureGroup,
   FailureGroups,
+  GroupLimitsList,
+  GroupLimitsRow,
   GroupLoad,
   GroupName,
   HandlerOverview,

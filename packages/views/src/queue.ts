@@ -69,6 +69,21 @@ export interface QueueLimits {
   readonly ordered?: boolean | undefined;
 }
 
+/** `GET queues/:name/group-limits`, with `cursor` and `limit`. */
+export interface GroupLimitsList {
+  /** The groups that have limits of their own, by namespace and name. */
+  readonly items: readonly GroupLimitsRow[];
+  /** Absent on the last page. */
+  readonly cursor?: string | undefined;
+}
+
+export interface GroupLimitsRow {
+  readonly namespace: string;
+  readonly group: string;
+  /** Only `concurrency.perGroup` and `rateLimit`. */
+  readonly limits: QueueLimits;
+}
+
 /** A limit per group or per process is shown with its highest use. */
 export interface LimitUse {
   readonly kind: "global" | "perGroup" | "perProcess" | "ordered" | "rate" | "ratePerGroup";

@@ -9,6 +9,7 @@ import {
   isShared,
   otherHandlers,
   queueLabel,
+  queuePath,
   queueScope,
   rateWindow,
 } from "./queues.ts";
@@ -99,8 +100,6 @@ function limitLabel({ kind, perSeconds = 1 }: LimitUse): string {
   return labels[kind];
 }
 
-const pathOf = ({ queue }: HandlerOverview): string => `queues/${encodeURIComponent(queue.name)}`;
-
 function editLimits(handler: HandlerOverview): Action {
   const { limits, overriddenLimits } = handler.queue;
   const order = limits.ordered ? " Groups stay in order." : "";
@@ -114,7 +113,7 @@ function editLimits(handler: HandlerOverview): Action {
     async run(form) {
       const changes = changedLimits(limits, form);
       if (Object.keys(changes).length === 0) return "No limit was changed.";
-      await post(`${pathOf(handler)}/limits?${new URLSearchParams(changes)}`);
+      await post(`${queuePath(handler)}/limits?${new URLSearchParams(changes)}`);
       return `The limits of ${queueLabel(handler)} are overridden.`;
     },
   };
@@ -154,7 +153,7 @@ const resetLimits = (handler: HandlerOverview, declared: QueueLimits): Action =>
     ["In the code", describeLimits(declared)],
   ],
   async run() {
-    await post(`${pathOf(handler)}/reset-limits`);
+    await post(`${queuePath(handler)}/reset-limits`);
     return `The limits of ${queueLabel(handler)} are those of the code.`;
   },
 });

@@ -17,6 +17,10 @@ export const isShared = ({ work, queue }: HandlerOverview): boolean =>
 export const queueLabel = (handler: HandlerOverview): string =>
   isShared(handler) ? `queue ${handler.queue.name}` : handler.work;
 
+/** The path of a handler's queue in the API. */
+export const queuePath = ({ queue }: HandlerOverview): string =>
+  `queues/${encodeURIComponent(queue.name)}`;
+
 /** What follows the listed handlers of a queue, if it has more. */
 export const otherHandlers = ({ handlers, handlerCount }: HandlerQueue): string =>
   handlerCount > handlers.length ? ` and ${formatCount(handlerCount - handlers.length)} more` : "";

@@ -10,6 +10,7 @@ import { RetryGroups } from "../components/retry-groups.tsx";
 import { countOf } from "../format/words.ts";
 import { BacklogCard } from "../overview/backlog.tsx";
 import { ageOf, Totals } from "../overview/counts.tsx";
+import { GroupLimitsTable } from "../overview/group-limits.tsx";
 import { GroupTable } from "../overview/group-table.tsx";
 import { HandlerBadges } from "../overview/handler-state.tsx";
 import { HandlerTable } from "../overview/handler-table.tsx";
@@ -121,6 +122,7 @@ function OneHandler(props: {
         <LimitsCard handler={handler} />
         <GroupTable handler={handler} />
       </div>
+      <GroupLimitsTable handler={handler} />
     </>
   );
 }

@@ -1,0 +1,165 @@
+import {
+  formatCount,
+  type GroupLimitsList,
+  type GroupName,
+  type HandlerOverview,
+  type QueueLimits,
+} from "@mesh/views";
+import { useState } from "preact/hooks";
+import type { Action, Field } from "../api/actions.ts";
+import { post, useData } from "../api/connection.ts";
+import { withQuery } from "../api/job-filter.ts";
+import { ActionButton, ErrorMessage, to } from "../components/kit.tsx";
+import { groupFilter, groupKey, groupLabel } from "./groups.ts";
+import { changedLimits, describeLimits, queueLabel, queuePath, queueScope } from "./queues.ts";
+
+const PAGE_SIZE = "20";
+
+/** The groups of a handler's queue that have their own limits, and buttons to change them. */
+export function GroupLimitsTable({ handler }: { readonly handler: HandlerOverview }) {
+  // The cursor of each page after the first, up to the one that is shown.
+  const [cursors, setCursors] = useState<readonly string[]>([]);
+  const query = { limit: PAGE_SIZE, cursor: cursors.at(-1) };
+  const { value, error } = useData<GroupLimitsList>(
+    withQuery(`${queuePath(handler)}/group-limits`, query),
+  );
+  const { items = [], cursor } = value ?? {};
+  return (
+    <section aria-label="Groups with their own limits">
+      <div class="row tools">
+        <h2>Groups with their own limits</h2>
+        <div class="row push">
+          {cursors.length > 0 && (
+            <button type="button" class="plain" onClick={() => setCursors(cursors.slice(0, -1))}>
+              Previous groups
+            </button>
+          )}
+          {cursor !== undefined && (
+            <button type="button" class="plain" onClick={() => setCursors([...cursors, cursor])}>
+              Next groups
+            </button>
+          )}
+          <ActionButton kind="plain" action={setByName(handler)} />
+        </div>
+      </div>
+      <ErrorMessage error={error} />
+      {value && items.length === 0 && (
+        <p class="card quiet">No {cursors.length > 0 && "further "}group has its own limits.</p>
+      )}
+      {items.length > 0 && <Table handler={handler} items={items} />}
+    </section>
+  );
+}
+
+function Table(props: { readonly handler: HandlerOverview } & Pick<GroupLimitsList, "items">) {
+  const { handler, items } = props;
+  const rows = items.map(({ namespace, group: name, limits }) => {
+    const group = { namespace, name };
+    const subject = <span class="hidden"> group {groupLabel(group)}</span>;
+    return (
+      <tr key={groupKey(group)}>
+        <th scope="row">
+          <a href={to.jobList({ work: handler.work, ...groupFilter(group) })}>
+            {groupLabel(group)}
+          </a>
+        </th>
+        <td>{describeOwnLimits(limits)}</td>
+        <td class="record-action">
+          <ActionButton action={edit(handler, group, limits)}>Edit{subject}</ActionButton>{" "}
+          <ActionButton action={reset(handler, group, limits)}>Reset{subject}</ActionButton>
+        </td>
+      </tr>
+    );
+  });
+  return (
+    <div class="card records">
+      <table>
+        <thead>
+          <tr>
+            <th>Group</th>
+            <th>Own limits</th>
+            <th>
+              <span class="hidden">Actions</span>
+            </th>
+          </tr>
+        </thead>
+        <tbody>{rows}</tbody>
+      </table>
+    </div>
+  );
+}
+
+/** `5 at a time, 10 starts in 1m` */
+function describeOwnLimits({ concurrency, rateLimit }: QueueLimits): string {
+  const slots = concurrency?.perGroup && `${formatCount(concurrency.perGroup)} at a time`;
+  return [slots, rateLimit && describeLimits({ rateLimit })].filter(Boolean).join(", ");
+}
+
+const EFFECT = "The limits of the whole queue still apply, and running Jobs finish.";
+
+const scopeOf = (handler: HandlerOverview): NonNullable<Action["scope"]> => [
+  ...queueScope(handler),
+  ["Queue's limits", describeLimits(handler.queue.limits)],
+];
+
+const fieldsOf = ({ concurrency, rateLimit }: QueueLimits): readonly Field[] => [
+  {
+    name: "perGroup",
+    label: "Running at a time (perGroup)",
+    type: "number",
+    value: concurrency?.perGroup,
+  },
+  { name: "starts", label: "Rate limit: starts", type: "number", value: rateLimit?.starts },
+  {
+    name: "perSeconds",
+    label: "Rate limit: per seconds",
+    type: "number",
+    value: rateLimit?.perSeconds,
+  },
+];
+
+const setByName = (handler: HandlerOverview): Action => ({
+  name: "Set a group's limits",
+  will:
+    `These replace the limits per group of ${queueLabel(handler)} for one group. ` +
+    `An empty field changes nothing. ${EFFECT}`,
+  scope: scopeOf(handler),
+  fields: [
+    { name: "group", label: "Group name", type: "text" },
+    { name: "namespace", label: "Namespace (optional)", type: "text" },
+    ...fieldsOf({}),
+  ],
+  async run({ group, namespace = "default", ...form }) {
+    if (group === undefined) throw new Error("Enter the name of the group.");
+    return send(handler, { namespace, name: group }, changedLimits({}, form));
+  },
+});
+
+const edit = (handler: HandlerOverview, group: GroupName, limits: QueueLimits): Action => ({
+  name: `Set limits of group ${groupLabel(group)}`,
+  will: `For an empty field, the queue's limit per group applies. ${EFFECT}`,
+  scope: scopeOf(handler),
+  fields: fieldsOf(limits),
+  run: (form) => send(handler, group, changedLimits(limits, form)),
+});
+
+const reset = (handler: HandlerOverview, group: GroupName, limits: QueueLimits): Action => ({
+  name: `Reset limits of group ${groupLabel(group)}`,
+  will: "The queue's limits per group apply to it again. Running Jobs finish.",
+  scope: [...scopeOf(handler), ["Own limits", describeOwnLimits(limits)]],
+  async run() {
+    await post(withQuery(`${queuePath(handler)}/reset-group-limits`, groupFilter(group)));
+    return `The limits of group ${groupLabel(group)} are those of the queue.`;
+  },
+});
+
+async function send(
+  handler: HandlerOverview,
+  group: GroupName,
+  changes: Readonly<Record<string, string>>,
+): Promise<string> {
+  if (Object.keys(changes).length === 0) return "No limit was changed.";
+  const query = { ...groupFilter(group), ...changes };
+  await post(withQuery(`${queuePath(handler)}/group-limits`, query));
+  return `The limits of group ${groupLabel(group)} were changed.`;
+}
