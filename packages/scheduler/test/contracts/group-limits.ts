@@ -81,6 +81,27 @@ export function groupLimitsContract(name: string, make: MakeStore): void {
       await expectStarted("a1 a2 a3 a4");
     });
 
+    // A started worker would hide a missing wake-up, because it also repairs the round-robin.
+    it("wake a blocked group for the very next claim", async () => {
+      const { set, hold, store } = await deployed(atOnce(1));
+      const served = { name: queue, ...(queue === "media" && { works: ["a", "b"] }), running: 0 };
+      const request = { worker: "w", leaseMs: 30_000, writes: [], slots: 9, ahead: 0 };
+      const claim = async () =>
+        (await store.exchange({ ...request, queues: [{ ...served, mayReserve: false }] })).jobs.map(
+          ({ record }) => record.id,
+        );
+      await hold("a1 a2 a3 a4 a5");
+      expect([await claim(), await claim()]).toEqual([["a1"], []]);
+      await set(atOnce(2));
+      expect([await claim(), await claim()]).toEqual([["a2"], []]);
+      await set(atOnce(3));
+      expect([await claim(), await claim()]).toEqual([["a3"], []]);
+      await store.flow.saveOverride(queue, { perGroup: 4 });
+      expect(await claim()).toEqual([]);
+      await set(null);
+      expect(await claim()).toEqual(["a4"]);
+    });
+
     it("apply in a queue without limits", async () => {
       const { set, hold, worker, expectStarted, finish, backlog } = await deployed();
       await set(atOnce(1));
