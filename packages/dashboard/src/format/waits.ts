@@ -10,7 +10,8 @@ export function describeWait(wait: WaitRow, now: number): string {
     const { number, message } = wait.failedTry;
     const failure = `Try ${formatCount(number)} of the step "${label}" failed: ${message}`;
     if (until === undefined) return `${failure}. That was its last try.`;
-    return `${failure}. The next try ${isCurrent ? "is" : "was"} due at ${time(until)}.`;
+    const isAhead = isCurrent || Date.parse(until) > now;
+    return `${failure}. The next try ${isAhead ? "is" : "was"} due at ${time(until)}.`;
   }
   switch (kind) {
     case "children": {

@@ -128,10 +128,13 @@ async function setGroupLimits(
 ): Promise<void> {
   const { store, emit } = runtime;
   const subject = `${queue} in the group ${groupOfKey(groupKey).name}`;
-  if (limits !== null) checkLimits(subject, limits, checkGroupLimitChanges);
-  const { ordered } = presentLimits(queue, await knownRecords(runtime));
-  checkLimits(subject, { ...limits, ordered });
-  if (limits !== null && Object.keys(patchOf(limits)).length === 0) return;
+  // A reset needs no queue, because a deploy may have removed the one that had these limits.
+  if (limits !== null) {
+    checkLimits(subject, limits, checkGroupLimitChanges);
+    const { ordered } = presentLimits(queue, await knownRecords(runtime));
+    checkLimits(subject, { ...limits, ordered });
+    if (Object.keys(patchOf(limits)).length === 0) return;
+  }
   await store.flow.saveGroupLimits({ work: queue, groupKey }, limits as GroupLimitChanges | null);
   const change = limits ? `changed with ${JSON.stringify(limits)}` : "reset to those of the queue";
   const message = `the limits of ${subject} were ${change}`;

@@ -1,6 +1,6 @@
 import { decideStarts, type FlowLimits, type GroupLimits } from "@mesh/concurrency";
 import { decideWait, type WaitFacts, type WaitReason } from "@mesh/concurrency/internal";
-import type { Instant } from "@mesh/input";
+import { type Instant, quote } from "@mesh/input";
 import { deadlineOf, type JobWaitFor, type Snooze } from "@mesh/jobs";
 import { startWindowMs } from "@mesh/jobs/internal";
 import { decideForJob } from "../jobs/blocked-jobs.ts";
@@ -16,6 +16,7 @@ import type { LeasedJob, WorkerRecord, WorkPause } from "../stores/flow.ts";
 import { type QueueEntry, queueDirectory } from "../stores/queue-directory.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { readsOf, readUsage } from "../stores/usage.ts";
+import { waitRowsOf } from "./step-entries.ts";
 
 /** The result of `whyJob`. */
 export interface JobWait {
@@ -105,21 +106,24 @@ export async function explainJobWait(
   const blockedBy = (blockers[reason] ?? [])
     .filter((other) => other !== undefined)
     .slice(0, MAX_BLOCKERS);
-  const cause = describeWait(reason, {
-    work,
-    queue: queue.isShared ? `the queue ${name}` : work,
-    group: job.spec.group,
-    snooze: job.snooze,
-    limits,
-    ownLimits: group?.ownLimits,
-    // Without the limits of the queue, only the group's own can be the reason.
-    isAtOwnRate: decideStarts({ limits: {}, handler, group, now }).reason === "rateLimit",
-    pauses,
-    isDue: dueAt <= now,
-    isAtProcessLimit,
-    isLocked,
-    hasPredecessor: ahead.sameKey !== undefined,
-  });
+  const forStep = reason === "snoozed" ? await describeStepWait(store, record) : undefined;
+  const cause =
+    forStep ??
+    describeWait(reason, {
+      work,
+      queue: queue.isShared ? `the queue ${name}` : work,
+      group: job.spec.group,
+      snooze: job.snooze,
+      limits,
+      ownLimits: group?.ownLimits,
+      // Without the limits of the queue, only the group's own can be the reason.
+      isAtOwnRate: decideStarts({ limits: {}, handler, group, now }).reason === "rateLimit",
+      pauses,
+      isDue: dueAt <= now,
+      isAtProcessLimit,
+      isLocked,
+      hasPredecessor: ahead.sameKey !== undefined,
+    });
   const end = until === undefined ? "" : `, until ${new Date(until).toISOString()}`;
   return {
     reason,
@@ -164,6 +168,14 @@ export function slotsFor(
       const running = leases.filter((lease) => handlers.includes(lease.work)).length;
       return { freeSlots: concurrency - leases.length, running };
     });
+}
+
+/** Names the step that a suspended Job waits for. Undefined for the handler's own snooze. */
+async function describeStepWait(store: InternalStore, job: JobRecord): Promise<string | undefined> {
+  const rows = waitRowsOf(job, await store.jobData.read(job, "step"), store.now());
+  const { label, failedTry } = rows.find(({ isCurrent }) => isCurrent) ?? {};
+  const what = failedTry ? `for try ${failedTry.number + 1} of` : "to run";
+  return label && `waits ${what} the step ${quote(label)}`;
 }
 
 async function explainWaits(

@@ -120,10 +120,10 @@ type InlineHandler = <Context extends HandlerContext<any> = any>(
 ) => unknown;
 
 /** The same for `onFailed`, which is a method so that it can declare a narrower argument. */
-interface InlineHook {
+type InlineHook = {
   // biome-ignore lint/suspicious/noExplicitAny: each handler declares its own input
   onFailed?<Context extends FailedJobContext<any> = any>(job: NoInfer<Context>): unknown;
-}
+};
 
 /** A handler as a function or a definition. */
 export type AnyHandler =

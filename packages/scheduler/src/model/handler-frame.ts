@@ -7,11 +7,14 @@ const MAX_FRAMES = 200;
  * Each calls `run` below such a frame. An async trace ends at a promise with several reactions, so
  * code that shares one calls this again. The names are those of properties, which minifiers keep.
  */
-export const { asMeshHandler, asMeshStep } = {
+export const { asMeshHandler, asMeshStep, asMeshTimedStep } = {
   async asMeshHandler(run: () => unknown): Promise<unknown> {
     return await run();
   },
   async asMeshStep(run: () => unknown): Promise<unknown> {
+    return await run();
+  },
+  async asMeshTimedStep(run: () => unknown): Promise<unknown> {
     return await run();
   },
 };
@@ -20,10 +23,13 @@ export const { asMeshHandler, asMeshStep } = {
 export const isInHandler = (): boolean => innermostFrame()?.startsWith("asMesh") === true;
 
 /** The same for the function of a step. */
-export const isInStep = (): boolean => innermostFrame() === "asMeshStep";
+export const isInStep = (): boolean => innermostFrame()?.endsWith("Step") === true;
+
+/** The same for that of a step with a timeout. */
+export const isInTimedStep = (): boolean => innermostFrame() === "asMeshTimedStep";
 
 /** A listener runs in a scope of its own, and no handler waits for it. */
-const FRAME_NAMES = ["asMeshHandler", "asMeshStep", "runInAsyncScope"];
+const FRAME_NAMES = ["asMeshHandler", "asMeshStep", "asMeshTimedStep", "runInAsyncScope"];
 
 function innermostFrame(): string | undefined {
   return framesBelow(innermostFrame, MAX_FRAMES)

@@ -68,7 +68,7 @@ export interface Entry extends Outcome {
 export interface Tries {
   /** The stored name of the step. */
   readonly step: string;
-  /** Which call with this name has made the tries, from 0. A handler may repeat a failed step. */
+  /** Which call with this name has made the tries, from 0. -1 once its failure is forgotten. */
   readonly repeat: number;
   readonly failures: number;
   /** The latest failed tries, oldest first. Only a last one has no `retryAt`. */
@@ -78,6 +78,8 @@ export interface Tries {
     readonly retryAt?: Instant | undefined;
   }[];
 }
+
+export const triesName = (step: string): string => storedName("tries", step);
 
 /** What the step of a `children` call stores about the children that it has created. */
 export interface Created {

@@ -1,3 +1,4 @@
+import { setTimeout } from "node:timers/promises";
 import { describe, expect, expectTypeOf, it, vi } from "vitest";
 import {
   createScheduler,
@@ -85,6 +86,47 @@ describe.each(EVERY_TRACKING)("a step with retries, %s", (_, create) => {
     expect(repeated.times).toEqual([0, 10, 10, 20]);
   });
 
+  it("gives an inner step all of its tries in each of its own, whatever it throws", async () => {
+    const { times } = await world(failures(9), ({ step }, attempt) => {
+      const inner = () =>
+        step("inner", attempt, { backoffLimit: 1 }).catch(() => Promise.reject("x"));
+      return step("outer", inner, { backoff, backoffLimit: 2 });
+    });
+    expect(times).toEqual([0, 0, 10, 10, 30, 30]);
+  });
+
+  it("has all of its tries again after a RateLimitError that its error has caused", async () => {
+    const { times } = await world(failures(3), (...given) =>
+      withOptions({ backoff, backoffLimit: 1 })(...given).catch((cause) => {
+        throw cause.code === "snoozed" ? cause : new RateLimitError({ seconds: 60, cause });
+      }),
+    );
+    expect(times).toEqual([0, 10, 70, 80]);
+  });
+
+  it("gives an inner step all of its tries in each try of the outer one", async () => {
+    const after = (seconds: number) =>
+      ({ backoffLimit: 2, backoff: { kind: "List", delaysSeconds: [seconds] } }) as const;
+    const { times } = await world(failures(9), ({ step }, attempt) =>
+      step("outer", () => step("inner", attempt, after(5)), after(100)),
+    );
+    expect(times).toEqual([0, 5, 10, 110, 115, 120, 220, 225, 230]);
+  });
+
+  it("is listed once among the Job's steps", async () => {
+    const { test, job } = await world(failures(1), withOptions({ backoff }));
+    expect((await test.job(job.id))?.steps?.map(({ name }) => name)).toEqual(["call"]);
+  });
+
+  it("does not let another step use an inner name twice", async () => {
+    const { job } = await world(failures(1), async ({ step }, attempt) => {
+      await step("a", () => step("send", () => 1));
+      await step("call", attempt, { backoffLimit: 1 });
+      await step("b", () => step("send", () => 2));
+    });
+    expect(JSON.stringify(job)).toContain("is used twice");
+  });
+
   it("is not tried again once it has lost a race", async () => {
     const { job, times } = await world(failures(9), async ({ step }, attempt) => {
       const late = step("late", () => "late", { delaySeconds: 15 });
@@ -133,6 +175,25 @@ describe.each(EVERY_TRACKING)("a step with a timeout, %s", (_, create) => {
     expect(signals.map(({ reason }) => reason)).toEqual([expect.any(StepTimeoutError)]);
   });
 
+  it.each([
+    ["a step", ({ step }: HandlerContext, effect: () => void) => step("inner", effect)],
+    ["a wait", ({ receive }: HandlerContext) => receive("inner", { timeoutSeconds: 9 })],
+  ])("fails the Job if it contains %s, also after its timeout", async (_, inner) => {
+    for (const timeoutSeconds of [0.001, 60]) {
+      const effect = vi.fn();
+      const { run } = await create(async (context) => {
+        const body = async () => {
+          await setTimeout(10);
+          await inner(context, effect);
+        };
+        await context.step("outer", body, { timeoutSeconds }).catch(() => {});
+        await context.step("next", () => setTimeout(50));
+      });
+      expect(JSON.stringify(await run())).toContain("is inside a step with timeoutSeconds");
+      expect(effect).not.toHaveBeenCalled();
+    }
+  });
+
   it("gives each try the whole time, and a signal of its own", async () => {
     const seen: boolean[] = [];
     const body = ({ signal }: StepContext) => (seen.push(signal.aborted) < 3 ? never() : "done");
@@ -153,19 +214,6 @@ it("only a step with a timeout gets an argument", async () => {
     ]),
   );
   expect((await run()).result).toEqual([0, 0, 1]);
-});
-
-it("a function that has timed out starts no further step", async () => {
-  const effect = vi.fn();
-  const { run } = schedulerOf(async ({ step }) => {
-    const body = async ({ signal }: StepContext) => {
-      await new Promise((resolve) => signal.addEventListener("abort", resolve));
-      await step("inner", effect);
-    };
-    await step("outer", body, { timeoutSeconds: 0.01 }).catch(() => {});
-    await step("next", () => new Promise((resolve) => setTimeout(resolve, 20)));
-  });
-  expect([(await run()).status, effect.mock.calls.length]).toEqual(["succeeded", 0]);
 });
 
 it("a step's signal aborts with its Job, and that is no failed try", async () => {
@@ -219,4 +267,14 @@ it("the types allow a signal only with a timeout", () => {
     await step("d", () => 1, { timeoutSeconds: "1" });
   }).toBeFunction();
   expectTypeOf<HandlerContext>().toExtend<JobContext>();
+});
+
+it.each([
+  [{ backoff }, 'waits for try 2 of the step "notify"'],
+  [{ delaySeconds: 10 }, 'waits to run the step "notify"'],
+])("whyJob names the step that waits because of %j", async (options, text) => {
+  const { test } = schedulerOf(({ step }) => step("notify", () => Promise.reject("503"), options));
+  await test.enqueue({ work: "a", id: "w" });
+  await test.runDue();
+  expect((await test.whyJob("w"))?.message).toBe(`w ${text}, until 1970-01-01T00:00:10.000Z`);
 });

@@ -25,8 +25,8 @@ export interface PendingCall {
    * Starts a waiting call. With `isCertain`, its outcome gets its position in the order at once.
    */
   start?: (ready: Ready, isCertain?: boolean) => void;
-  /** The count of `Outcomes.retries` when the call was made. */
-  readonly retries: number;
+  /** The tries of steps that may have made the call: one at most, if promises are tracked. */
+  callers: readonly Scope[];
   /** The scope of a step's function, once that runs. */
   scope?: Scope;
   position?: Position;
@@ -46,8 +46,7 @@ export interface Outcomes {
   readonly unmade: Set<StoredCall>;
   readonly rejections: Rejections;
   count: number;
-  /** How many times a step has been retried in this execution. */
-  retries: number;
+  hasTimedStep?: boolean;
   loading?: Promise<Journal>;
   journal?: Journal;
   failures?: Failures;

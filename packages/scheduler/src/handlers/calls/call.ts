@@ -46,7 +46,7 @@ export interface CallControl {
   end(): Position;
   /**
    * Runs the user's function of a step, and tracks what it awaits. Once `timeout` aborts, it
-   * rejects with that reason, and the function can make no further call.
+   * rejects with that reason. A function with a timeout may make no call.
    */
   enter(run: () => unknown, timeout?: AbortSignal): Promise<unknown>;
   /** Whether an error of that function is its own, and not the end of the handler's execution. */

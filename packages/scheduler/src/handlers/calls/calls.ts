@@ -97,7 +97,6 @@ export function callsOf(given: Omit<CallState, "outcomes" | "loop" | "phase">): 
       unmade: new Set(),
       rejections: rejectionsOf(),
       count: 0,
-      retries: 0,
       lastOrder: 0,
       storedOrder: 0,
     },

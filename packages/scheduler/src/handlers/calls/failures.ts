@@ -5,7 +5,13 @@
 import { quote } from "@mesh/input";
 import { roundOf } from "@mesh/jobs/internal";
 import { PermanentError } from "../../model/errors.ts";
-import type { Origin, Position, StoredCall } from "../../model/journal-entries.ts";
+import {
+  type Origin,
+  type Position,
+  type StoredCall,
+  type Tries,
+  triesName,
+} from "../../model/journal-entries.ts";
 import {
   copyError,
   decodeError,
@@ -57,9 +63,20 @@ export function failuresOf(
   let writing: Promise<void> = Promise.resolve();
   let suspect: { readonly order: number; readonly error: Error } | undefined;
 
-  const hasUnsaved = (): boolean => unsaved.length + toForget.length + newOvertakers.length > 0;
+  /** The entries of steps that run again within this round, and so get all of their tries. */
+  const toReset: string[] = [];
+  const resetTries = (step: string): void => {
+    if (journal.get(triesName(step))) toReset.push(triesName(step));
+  };
+
+  const hasUnsaved = (): boolean =>
+    unsaved.length + toForget.length + newOvertakers.length + toReset.length > 0;
   const save = (): Promise<void> => {
     const next = async (): Promise<void> => {
+      for (const name of toReset.splice(0)) {
+        const tries = journal.get(name)?.value as Tries;
+        await journal.save(name, JSON.stringify({ value: { ...tries, repeat: -1 } }));
+      }
       if (!hasUnsaved()) return;
       const lists = { failures: [...unsaved], forgotten: [...toForget] };
       const value = { ...roundOf(stateOf(handle)), ...lists, overtakers: newOvertakers.splice(0) };
@@ -119,15 +136,16 @@ export function failuresOf(
     },
     /** How many calls with this name came before the latest one. */
     repeatOf: ({ stored: name }: Call): number => repeats.get(name) ?? 0,
-    /** Forgets the failures inside a step that caused its `error`, so that they run again. */
+    /** Applies the rule to the calls inside a step that has failed with `error` and is retried. */
     forgetNested(error: unknown): void {
       const causes = causesOf(error);
       for (const list of [saved, unsaved]) {
-        for (const one of list.filter(({ isOuter }) => !isOuter)) {
-          if (!thrown.has(orderOf(one)) || !causes.has(thrown.get(orderOf(one)))) continue;
+        for (const one of list.filter((each) => !each.isOuter && thrown.has(orderOf(each)))) {
+          if (isHandled(one) && !causes.has(thrown.get(orderOf(one)))) continue;
           list.splice(list.indexOf(one), 1);
           if (list === saved) toForget.push(orderOf(one));
-          repeats.set(one.stored, one.repeat - 1);
+          repeats.set(one.stored, Math.min(one.repeat - 1, repeats.get(one.stored) ?? 0));
+          resetTries(one.stored);
         }
       }
     },
@@ -157,6 +175,7 @@ export function failuresOf(
         thrown.has(order) && causes.has(thrown.get(order));
       for (const { stored: call, origin } of isRateLimit ? [...saved, ...unsaved] : [])
         if (origin) addOvertaker({ ...origin, call });
+      for (const one of isRateLimit ? [...saved, ...unsaved] : []) resetTries(one.stored);
       unsaved.length = 0;
       const unhandled = isRateLimit ? saved.filter((one) => !isHandled(one)).map(orderOf) : [];
       const handled = [...thrown.keys()].filter((order) => journal.isFollowed(order, true));

@@ -131,8 +131,11 @@ export function callJournalOf(
   failures: Pick<CallJournal, "isFinal" | "repeat">,
 ): CallJournal {
   const save: Journal["save"] = (name, json, fields, write) => {
-    const ofDue = name !== call && { ...roundOf(stateOf(handle)), origin: { ...origin, call } };
-    return journal.save(name, json, { ...fields, origin, ...ofDue }, write);
+    const bookkeeping = name !== call && {
+      ...roundOf(stateOf(handle)),
+      origin: { ...origin, call },
+    };
+    return journal.save(name, json, { ...fields, origin, ...bookkeeping }, write);
   };
   return { ...journal, save, ...failures };
 }

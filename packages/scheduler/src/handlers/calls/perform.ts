@@ -3,7 +3,13 @@
 import { quote } from "@mesh/input";
 import { roundOf } from "@mesh/jobs/internal";
 import { isPermanentError, PermanentError } from "../../model/errors.ts";
-import { asMeshStep, isInHandler, isInStep } from "../../model/handler-frame.ts";
+import {
+  asMeshStep,
+  asMeshTimedStep,
+  isInHandler,
+  isInStep,
+  isInTimedStep,
+} from "../../model/handler-frame.ts";
 import type { Position, StoredCall } from "../../model/journal-entries.ts";
 import { inScope, unseen } from "../../model/neutral-context.ts";
 import { realTimers } from "../../model/real-timers.ts";
@@ -42,18 +48,26 @@ export function begin(state: CallState, call: Call): Promise<unknown> {
   const { pending, made } = outcomes;
   const step = `the step ${quote(call.stored)}`;
   const steps = pendingOf(state, "running").flatMap(({ scope }) => scope ?? []);
-  const isNested = watcher.currentScope()?.isStep ?? (steps.length > 0 && isInStep());
+  const scope = watcher.currentScope();
+  const isNested = scope?.isStep ?? (steps.length > 0 && isInStep());
   // A step that succeeded now would count as the handling of every error before it.
   if (state.phase === "closed" || (state.phase === "closing" && !isNested)) {
     if (!state.hasReturned) throw new Error(`${step} did not start: its attempt has ended`);
     throw new PermanentError(`${step} was called after the handler had returned: await it`);
   }
-  const timeout = watcher.currentScope()?.timeout;
-  if (timeout !== undefined) return handled(Promise.reject(timeout));
+  // A wait would end the function and its timer, and a step could outlast the timeout.
+  if (outcomes.hasTimedStep && (scope?.hasTimeout ?? isInTimedStep())) {
+    const fix = "move it out of that step, or give the timeout to the inner call";
+    throw new PermanentError(`${step} is inside a step with timeoutSeconds: ${fix}`);
+  }
+  const callers = !isNested ? [] : scope?.isStep ? [scope] : steps;
   const earlier = made.get(call.stored);
   if (earlier) {
     // The retry of a step makes the calls of its earlier try again.
-    if (isNested && earlier.item.retries < outcomes.retries) return earlier.promise;
+    if (isNested && earlier.item.callers.some(({ isRetried }) => isRetried)) {
+      earlier.item.callers = callers;
+      return earlier.promise;
+    }
     // A loop may repeat a wait that has lost a race. It then continues the same wait.
     const isLoser = pending.has(earlier.item.call) && useOf(earlier.item.node) === "dropped";
     if (call.key !== undefined || (call.mayWait && isLoser)) return earlier.promise;
@@ -80,7 +94,7 @@ export function begin(state: CallState, call: Call): Promise<unknown> {
     origin,
     index,
     madeAt: realTimers.now(),
-    retries: outcomes.retries,
+    callers,
     state: "opening",
   };
   outcomes.indexes.set(call.stored, index);
@@ -321,8 +335,10 @@ function controlOf(state: CallState, item: PendingCall): CallControl {
     async enter(body, timeout) {
       const scope = newScope(state.watcher.graph, true);
       item.scope = scope;
-      const running = state.watcher.enter(() => asMeshStep(body), scope);
-      const value = await (timeout ? untilTimeout(running, timeout, scope) : running);
+      if (timeout) [scope.hasTimeout, state.outcomes.hasTimedStep] = [true, true];
+      const frame = timeout ? asMeshTimedStep : asMeshStep;
+      const running = state.watcher.enter(() => frame(body), scope);
+      const value = await (timeout ? untilAborted(running, timeout) : running);
       // If the step caught the snooze error of a wait, its return value must not be stored as a
       // result.
       return hasGotSuspension(state, item) ? SNOOZE : value;
@@ -333,20 +349,18 @@ function controlOf(state: CallState, item: PendingCall): CallControl {
       !state.outcomes.signal?.aborted &&
       !state.isCompleting(),
     retry(error, condition) {
-      state.outcomes.retries += 1;
+      (item.scope as Scope).isRetried = true;
       state.outcomes.failures?.forgetNested(error);
       return runWhenReady(state, item, condition);
     },
   };
 }
 
-function untilTimeout(running: Promise<unknown>, timeout: AbortSignal, scope: Scope) {
+/** Settles as `running` does, or rejects once the signal aborts. A later outcome is ignored. */
+function untilAborted(running: Promise<unknown>, signal: AbortSignal): Promise<unknown> {
   return new Promise((resolve, reject) => {
     running.then(resolve, reject);
-    timeout.addEventListener("abort", () => {
-      scope.timeout = timeout.reason;
-      reject(timeout.reason);
-    });
+    signal.addEventListener("abort", () => reject(signal.reason));
   });
 }
 

@@ -49,8 +49,9 @@ export interface Scope {
    * Whether every promise of this scope gets a node. In a step, that starts with its first wait.
    */
   isDetailed: boolean;
-  /** For a step: the error of its timeout, after which its function may make no call. */
-  timeout?: unknown;
+  /** Set for the try of a step that has a timeout, and for one that has failed and is retried. */
+  hasTimeout?: boolean;
+  isRetried?: boolean;
   /** For a step: its pending awaits of promises from outside the step, each with its start time. */
   readonly blockers: Map<Node, number>;
 }

@@ -1,5 +1,5 @@
 import { type Check, type Instant, mapOf, quote } from "@mesh/input";
-import { checkUnusedDelays, shapesOfRetries } from "@mesh/jobs/internal";
+import { backoffLimitOf, checkUnusedDelays, shapesOfRetries } from "@mesh/jobs/internal";
 import { decodeValue } from "../../model/encoder.ts";
 import { PermanentError } from "../../model/errors.ts";
 import type { StepContext, StepOptions } from "../../model/handler.ts";
@@ -12,7 +12,7 @@ import { currentTime } from "../attempt/outage.ts";
 import { type Call, type Condition, checkCallName, RANK, type Ready } from "./call.ts";
 import type { CallState } from "./call-state.ts";
 import { dueTime } from "./journal.ts";
-import { type NextTry, runOnce, triesOf } from "./tries.ts";
+import { retriesOf, runOnce, type StepStart } from "./tries.ts";
 
 const MAX_STEP_BYTES = 8 * 2 ** 20;
 
@@ -49,7 +49,7 @@ export function stepCall(
       const entry = journal.get(stored);
       if (entry) return { position: entry.position, read: () => resultOf(entry) };
       checkOptions(name, options, [optionsShape, usesAllDelays]);
-      const tries = hasRetries(options) ? triesOf(handle, journal, stored, options) : undefined;
+      const tries = hasRetries(options) ? retriesOf(handle, journal, stored, options) : undefined;
       const run: Ready["run"] = async (control) => {
         let value: unknown;
         try {
@@ -78,15 +78,14 @@ export function stepCall(
   };
 }
 
-const whenDue = ({ at, since, isRetry = false }: NextTry, run: Ready["run"]): Condition => ({
+const whenDue = ({ at, since, isRetry = false }: StepStart, run: Ready["run"]): Condition => ({
   since,
   until: at,
   isRetry,
   check: async (poll) => (at <= poll.now ? { at, rank: RANK.first, run } : { until: at }),
 });
 
-const hasRetries = (options: StepOptions): boolean =>
-  (options.backoffLimit ?? options.backoff) !== undefined && options.backoffLimit !== 0;
+const hasRetries = (options: StepOptions): boolean => backoffLimitOf(options) > 0;
 
 const { backoffLimit, backoff } = /* @__PURE__ */ shapesOfRetries();
 const optionsShape = /* @__PURE__ */ mapOf(

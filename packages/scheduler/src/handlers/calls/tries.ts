@@ -5,8 +5,7 @@ import { nextRetry } from "@mesh/jobs";
 import { fitText, isCurrentRound } from "@mesh/jobs/internal";
 import { isPermanentError, StepTimeoutError } from "../../model/errors.ts";
 import type { StepContext, StepOptions } from "../../model/handler.ts";
-import type { Tries } from "../../model/journal-entries.ts";
-import { storedName } from "../../model/stored-names.ts";
+import { type Tries, triesName } from "../../model/journal-entries.ts";
 import { headlineOf } from "../../model/thrown.ts";
 import { systemClock } from "../../runtime/clock.ts";
 import { durationMs } from "../../validation/durations.ts";
@@ -20,7 +19,7 @@ import type { CallJournal } from "./journal.ts";
 const KEPT = { tries: 10, bytes: 500 };
 
 /** When a step may run, and since when it has waited for that. */
-export interface NextTry {
+export interface StepStart {
   readonly at: Instant;
   readonly since: Instant;
   readonly isRetry?: boolean;
@@ -50,18 +49,18 @@ export async function runOnce(
 /** The retries of one call of a step. */
 export interface Retries {
   /** The retry that an earlier execution has left waiting. */
-  readonly next: NextTry | undefined;
+  readonly next: StepStart | undefined;
   /** Stores a failed try, and returns the next one unless that was the last. */
-  countFailure(error: unknown): Promise<NextTry | undefined>;
+  countFailure(error: unknown): Promise<StepStart | undefined>;
 }
 
-export function triesOf(
+export function retriesOf(
   handle: AttemptHandle,
   journal: CallJournal,
   step: string,
   { backoff, backoffLimit }: StepOptions,
 ): Retries {
-  const name = storedName("tries", step);
+  const name = triesName(step);
   let tries = triesSoFar(handle, journal, step, name);
   return {
     next: nextOf(tries),
@@ -112,7 +111,7 @@ function triesSoFar(
   return { ...stored, failures: stored.failures - 1, latest: stored.latest.slice(0, -1) };
 }
 
-function nextOf({ latest }: Tries): NextTry | undefined {
+function nextOf({ latest }: Tries): StepStart | undefined {
   const { at: since = 0, retryAt } = latest.at(-1) ?? {};
   return retryAt === undefined ? undefined : { at: retryAt, since, isRetry: true };
 }
