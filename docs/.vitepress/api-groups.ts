@@ -65,7 +65,7 @@ export const apiGroups: Readonly<Record<string, Groups>> = {
     "Explaining what happened": `explainReason explainOccurrence replayDecision parseEvidence
       Evidence`,
     "Limiting concurrency and rates": `decideStarts checkFlowLimits FlowLimits FlowFacts FlowUsage
-      LimitChanges StartDecision`,
+      LimitChanges GroupLimits GroupLimitChanges StartDecision`,
     "Handling errors": `ScheduleSpecError isScheduleSpecError ScheduleStateError
       isScheduleStateError Diagnostic`,
   },

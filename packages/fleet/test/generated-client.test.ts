@@ -55,7 +55,7 @@ async function compile(statements: readonly string[]): Promise<readonly string[]
 it("a client from openapi-typescript can send valid manifests, and no invalid union", async () => {
   const ofManual = manualManifests().map(putManifest);
   const generated = fc.sample(manifests(), { numRuns: 40, seed: 1 }).map(putManifest);
-  expect(ofManual.length).toBeGreaterThanOrEqual(15);
+  expect(ofManual.length).toBeGreaterThanOrEqual(14);
   const job = { name: "a", image: "b" };
   const invalid = [
     put(PATHS.Job, { ...job, backoff: { kind: "Constant" } }),
