@@ -6,20 +6,14 @@ import "./styles/job-details.css";
 import { type About, describePause, type JobList, type Pause, type ScheduleRow } from "@mesh/views";
 import { render } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { resumeAll } from "./api/actions.ts";
-import {
-  follow,
-  get,
-  type Loaded,
-  signIn,
-  signInFromLink,
-  useData,
-  useLink,
-  useNow,
-} from "./api/connection.ts";
+import { follow, get, signIn, signInFromLink, useLink, useNow } from "./api/connection.ts";
+import { type Freshness, type Loaded, useData, useFreshness } from "./api/data.ts";
+import { to } from "./api/links.ts";
+import { resumeAll } from "./api/schedule-actions.ts";
 import { Actions } from "./components/action-dialog.tsx";
-import { ActionButton, ErrorMessage, to, zoneName } from "./components/kit.tsx";
-import { clock, moment } from "./format/times.ts";
+import { ActionButton, Loading, zoneName } from "./components/kit.tsx";
+import { clock, moment, occurrenceTime, seconds } from "./format/times.ts";
+import { inNamespace } from "./format/words.ts";
 import { TryView } from "./playground/view.tsx";
 import { JobView } from "./views/job.tsx";
 import { JobsView } from "./views/jobs.tsx";
@@ -66,8 +60,10 @@ function App() {
   const about = loaded.value;
   const isLanding = useLanding(loaded);
   useEffect(() => {
-    document.title = [name, about?.title].filter(Boolean).join(" · ") || "Mesh";
-  }, [name, about]);
+    const subject = name && inNamespace(route.namespace, name);
+    document.title = [subject, about?.title].filter(Boolean).join(" · ") || "Mesh";
+  }, [route.namespace, name, about]);
+  const freshness = useFreshness();
   const tabs = [
     { name: "Overview", view: "overview", isShown: about?.hasQueue },
     { name: "Schedules", view: "schedules", isShown: true },
@@ -78,6 +74,8 @@ function App() {
   ].filter(({ isShown }) => isShown);
   const current = tabs.find((tab) => tab.view === (view || "schedules"));
   const isOpen = state !== "signedOut" || view === "try";
+  const hasData = state !== "signedOut" && view !== "try";
+  const isStale = hasData && freshness.failure !== undefined;
   return (
     <>
       <header class="top">
@@ -94,27 +92,30 @@ function App() {
           ))}
         </nav>
         {about?.isReadOnly ? <span>Read-only</span> : null}
-        <Clock />
+        <Clock freshness={freshness} />
       </header>
-      <main tabIndex={-1} class={about?.isReadOnly ? "readonly" : ""}>
+      <main
+        tabIndex={-1}
+        class={`${about?.isReadOnly ? "readonly" : ""} ${isStale ? "stale" : ""}`}
+      >
+        {hasData && <Notice freshness={freshness} />}
         {/* A list begins with what needs attention; its heading is for screen readers. */}
         {isOpen && name === "" && view !== "try" ? (
           <h1 class="hidden">{current?.name ?? "Dashboard"}</h1>
         ) : null}
         {about?.pause === undefined ? null : <PauseBanner pause={about.pause} />}
-        {isOpen ? !isLanding && <View route={route} loaded={loaded} /> : <SignIn />}
+        {isOpen ? !isLanding && <View route={route} about={about} /> : <SignIn />}
       </main>
       <Actions />
     </>
   );
 }
 
-function View({ route, loaded }: { readonly route: Router; readonly loaded: Loaded<About> }) {
+function View({ route, about }: { readonly route: Router; readonly about: About | undefined }) {
   const { view, namespace, name, params, pushParams, replaceParams } = route;
-  const { value: about, error } = loaded;
   if (view === "try") return <TryView params={params} onParams={replaceParams} />;
   // Until then it is unknown which actions this user may see.
-  if (about === undefined) return <ErrorMessage error={error} />;
+  if (about === undefined) return <Loading />;
   const { hasQueue = false } = about;
   if (view === "nodes" && about.parts.includes("nodes")) return <NodesView />;
   if (view === "workers" && hasQueue) return <WorkersView params={params} />;
@@ -161,14 +162,31 @@ function PauseBanner({ pause }: { readonly pause: Pause }) {
   );
 }
 
-/** Shows whether the data is live, or since when it may be stale. */
-function Clock() {
-  const { state, since } = useLink();
+/** Says why the view is out of date, or why the server has nothing to show for its address. */
+function Notice({ freshness: { failure, refusal, asOf } }: { readonly freshness: Freshness }) {
   const now = useNow();
+  if ((failure ?? refusal) === undefined) return null;
+  const age = asOf === undefined ? "incomplete" : `as of ${occurrenceTime(asOf, now, true)}`;
+  return (
+    <p class="card bad notice" role="alert">
+      {failure && <strong>This view is {age}. </strong>}
+      {failure ?? refusal}
+    </p>
+  );
+}
+
+/** Shows whether the data is live, or since when it is not. */
+function Clock({ freshness: { failure, asOf } }: { readonly freshness: Freshness }) {
+  const link = useLink();
+  const now = useNow();
+  const ofData = failure ? "failing" : asOf === undefined ? "live" : "snapshot";
+  const state = link.state === "live" ? ofData : link.state;
   const labels = {
     opening: "connecting",
     live: "live",
-    away: `disconnected since ${clock(since)}`,
+    snapshot: `as of ${seconds(asOf ?? now)}`,
+    failing: "not updating",
+    away: `disconnected since ${clock(link.since)}`,
     signedOut: "signed out",
   };
   return (

@@ -7,9 +7,11 @@ import {
   type Refusals,
 } from "@mesh/views";
 import { countOf } from "../format/words.ts";
-import type { Action, Control, UncountedAction } from "./actions.ts";
+import { type Action, type Control, listNames, type UncountedAction } from "./actions.ts";
 import { postStep, type RequestError, reloadAll } from "./connection.ts";
+import { jobLabel } from "./job-actions.ts";
 import { describeFilter, type JobFilter, statusWordOf, withQuery } from "./job-filter.ts";
+import { jobPath } from "./links.ts";
 
 /** `field` is that of the response for one Job. `label` takes the Jobs concerned. */
 export const VERBS = {
@@ -125,15 +127,13 @@ export function changeMatching(verb: Verb, filter: JobFilter): UncountedAction {
   return { name: label(`${noun}s`), will: `Counting ${noun}s…`, scope, isDanger, count };
 }
 
-const IDS_SHOWN = 5;
-
 export function changeSelected(verb: Verb, jobs: readonly JobLink[], hasQueue: boolean): Action {
   const { label, field } = VERBS[verb];
   const statuses = jobs.map(({ status }) => status);
   async function* steps(): AsyncIterable<Step> {
-    for (const [i, { namespace, id }] of jobs.entries()) {
+    for (const [i, job] of jobs.entries()) {
       const isLast = i === jobs.length - 1;
-      const path = withQuery(`jobs/${encodeURIComponent(id)}/${verb}`, { namespace });
+      const path = jobPath(job, verb);
       try {
         const changed = (await postStep<Record<string, boolean>>(path))[field] ? 1 : 0;
         yield { changed, skipped: 1 - changed, isLast };
@@ -145,12 +145,10 @@ export function changeSelected(verb: Verb, jobs: readonly JobLink[], hasQueue: b
       }
     }
   }
-  const ids = jobs.slice(0, IDS_SHOWN).map(({ id }) => id);
-  const more = jobs.length > IDS_SHOWN ? ` and ${jobs.length - IDS_SHOWN} more` : "";
   return {
     name: label(countOf(jobs.length, "Job")),
     will: effectOf(verb, { statuses, hasQueue }),
-    scope: [["Selected", `${ids.join(", ")}${more}`]],
+    scope: [["Selected", listNames(jobs.map(jobLabel))]],
     total: jobs.length,
     isDanger: isDestructive(verb),
     run: (_, control) => runSteps(verb, jobs.length, steps(), control),

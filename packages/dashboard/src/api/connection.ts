@@ -1,16 +1,19 @@
-import { useEffect, useMemo, useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 
 // The connection to the server: requests, and the stream of change notifications.
 
 /** A request that was rejected, or got no response. */
 export class RequestError extends Error {
   override readonly name = "RequestError";
+  /** Absent without a response. Whether the server has acted on the request is then unknown. */
   readonly status: number | undefined;
   constructor(message: string, status?: number) {
     super(message);
     this.status = status;
   }
 }
+
+export const NOT_RESPONDING = "The server is not responding.";
 
 export interface Link {
   /** `signedOut`: the server refuses access. `away`: it has been unreachable since `since`. */
@@ -61,9 +64,7 @@ async function request(path: string, init: RequestInit = {}): Promise<Response> 
     ...(init.method === "POST" ? POST_HEADERS : {}),
     ...(token === null ? {} : { authorization: `Bearer ${token}` }),
   };
-  const response = await fetch(`api/${path}`, { ...init, headers }).catch(() => {
-    throw new RequestError("The server is not responding.");
-  });
+  const response = await fetch(`api/${path}`, { ...init, headers }).catch(noResponse);
   if (response.ok) return response;
   const isRefused = token !== null && (response.status === 401 || isForOthers(response, init));
   const { message, help, loginUrl } = await errorOf(response);
@@ -89,26 +90,33 @@ async function errorOf(response: Response): Promise<Refusal> {
   return body?.error ?? {};
 }
 
-/** Without a timeout, one lost response would block every later refresh of its path. */
-const READ_TIMEOUT_MS = 60_000;
-
-/** Reads a path of the API. */
-export async function get<T>(path: string): Promise<T> {
-  const response = await request(path, { signal: AbortSignal.timeout(READ_TIMEOUT_MS) });
-  return response.json() as Promise<T>;
+function noResponse(): never {
+  throw new RequestError(NOT_RESPONDING);
 }
 
-/** Changes something, and reloads all data that is shown. */
-export async function post<T>(path: string): Promise<T> {
-  const result = await postStep<T>(path);
-  reloadAll();
-  return result;
+/** Without a timeout, one lost response would block its view or its action for ever. */
+const TIMEOUT_MS = 30_000;
+
+async function requestJson<T>(path: string, { signal, ...init }: RequestInit): Promise<T> {
+  const signals = [AbortSignal.timeout(TIMEOUT_MS), ...(signal ? [signal] : [])];
+  const response = await request(path, { ...init, signal: AbortSignal.any(signals) });
+  return response.json().catch((error) => {
+    if (!(error instanceof SyntaxError)) return noResponse();
+    const message = "The response is not JSON. Check the proxy in front of the server.";
+    throw new RequestError(message, response.status);
+  });
 }
+
+/** Reads a path of the API. A view uses `useData` instead, which reports a failure. */
+export const get = <T>(path: string, signal: AbortSignal | null = null): Promise<T> =>
+  requestJson(path, { signal });
+
+/** Changes something, and reloads all data that is shown: after a refusal, that is out of date. */
+export const post = <T>(path: string): Promise<T> => postStep<T>(path).finally(reloadAll);
 
 /** One of many requests of an action. Call `reloadAll` after the last. */
-export async function postStep<T>(path: string): Promise<T> {
-  return (await request(path, { method: "POST", body: "{}" })).json() as Promise<T>;
-}
+export const postStep = <T>(path: string): Promise<T> =>
+  requestJson(path, { method: "POST", body: "{}" });
 
 export const reloadAll = (): void => change({ version: link.version + 1, own: link.own + 1 });
 
@@ -167,95 +175,6 @@ export function useLink(): Link {
     return () => void listeners.delete(listener);
   }, []);
   return now;
-}
-
-export interface Loaded<T> {
-  readonly value?: T | undefined;
-  readonly error?: RequestError | undefined;
-}
-
-export interface Refresh<T> {
-  /** With `false`, only a change made from this tab reloads it. For expensive requests. */
-  readonly isLive?: boolean | undefined;
-  /** Also reloads every second while this holds, for changes that send no notification. */
-  readonly pollWhile?: ((value: T) => boolean) | undefined;
-}
-
-const POLL_MS = 1_000;
-
-/**
- * The response of a path, reloaded on each notification. The last value stays during a reload and
- * after an error, but never outlives its path.
- */
-export function useData<T>(path: string | undefined, refresh: Refresh<T> = {}): Loaded<T> {
-  return useLoaded(path, get<T>, refresh);
-}
-
-/** Like `useData`, for a value that takes several requests. `read` depends only on `key`. */
-export function useLoaded<T>(
-  key: string | undefined,
-  read: (key: string, signal: AbortSignal) => Promise<T>,
-  { isLive = true, pollWhile }: Refresh<T> = {},
-): Loaded<T> {
-  const { version, own } = useLink();
-  const [, render] = useState({});
-  const loader = useMemo(
-    () => (key === undefined ? undefined : createLoader((signal) => read(key, signal), render)),
-    [key],
-  );
-  const loaded = loader?.current() ?? {};
-  useEffect(() => loader?.close, [loader]);
-  useEffect(() => loader?.reload(), [loader, isLive ? version : own]);
-  // Even an expensive request is repeated after an outage, and made when its tab is shown.
-  useEffect(() => {
-    if (!isLive && loaded.error && (loaded.error.status ?? 500) >= 500) loader?.reload();
-    else loader?.resume();
-  }, [version]);
-  const isPolling = loaded.value !== undefined && !loaded.error && pollWhile?.(loaded.value);
-  useEffect(() => {
-    if (!isPolling) return;
-    const timer = setInterval(() => loader?.reload(), POLL_MS);
-    return () => clearInterval(timer);
-  }, [loader, isPolling]);
-  return loaded;
-}
-
-/**
- * Keeps one read in flight. Reloads requested meanwhile become one more read after it.
- * A hidden tab starts no read; `resume` starts the one that it has left out.
- */
-function createLoader<T>(
-  read: (signal: AbortSignal) => Promise<T>,
-  onChange: (loaded: Loaded<T>) => void,
-) {
-  const closed = new AbortController();
-  let loaded: Loaded<T> = {};
-  let isReading = false;
-  let isStale = false;
-  const readUntilFresh = async (): Promise<void> => {
-    isReading = true;
-    while (isStale && !document.hidden && !closed.signal.aborted) {
-      isStale = false;
-      const next: Loaded<T> = await read(closed.signal).then(
-        (value) => ({ value }),
-        (error: RequestError) => ({ value: loaded.value, error }),
-      );
-      if (!next.error && JSON.stringify(next) === JSON.stringify(loaded)) continue;
-      loaded = next;
-      onChange(loaded);
-    }
-    isReading = false;
-  };
-  const resume = (): void => void (isReading || readUntilFresh());
-  return {
-    resume,
-    current: () => loaded,
-    close: () => closed.abort(),
-    reload(): void {
-      isStale = true;
-      resume();
-    },
-  };
 }
 
 /** The time, anew every few seconds. */

@@ -1,7 +1,7 @@
 import type { ContainerStrip, Mark, ScheduleRow } from "@mesh/views";
-import { useMemo, useRef } from "preact/hooks";
+import { useMemo } from "preact/hooks";
 import type { Span } from "../format/schedule-timing.ts";
-import { useData } from "./connection.ts";
+import { useData } from "./data.ts";
 
 /** A row of the list of schedules. */
 export interface ListedSchedule
@@ -26,21 +26,11 @@ export interface ListedSchedule
 export function useContainers(
   span: Span,
   hasNodes: boolean,
-): {
-  readonly containers: readonly ListedSchedule[] | undefined;
-  readonly error?: Error | undefined;
-} {
-  const path = `containers?from=${span.from}&to=${span.to}`;
-  const { value, error } = useData<readonly ContainerStrip[]>(hasNodes ? path : undefined);
-  // The span moves every minute, and the rows must not vanish while it is loaded.
-  const last = useRef(value);
-  last.current = value ?? last.current;
-  const strips = last.current;
-  const containers = useMemo(
-    () => (hasNodes && error === undefined ? strips : (strips ?? []))?.flatMap(rowOf),
-    [strips, hasNodes, error],
-  );
-  return { containers, error };
+): readonly ListedSchedule[] | undefined {
+  const path = hasNodes ? `containers?from=${span.from}&to=${span.to}` : undefined;
+  const { value, error } = useData<readonly ContainerStrip[]>(path, { keepsValue: true });
+  const isAwaited = hasNodes && value === undefined && error === undefined;
+  return useMemo(() => (isAwaited ? undefined : (value ?? []).flatMap(rowOf)), [value, isAwaited]);
 }
 
 function rowOf({

@@ -1,5 +1,5 @@
 import type { About, WorkerRow } from "@mesh/views";
-import { useData } from "./connection.ts";
+import { useData } from "./data.ts";
 
 /** True if a service has no live worker. A fleet's server starts its runs itself. */
 export function useHasNoWorker(): boolean {

@@ -1,8 +1,9 @@
 import "../styles/charts.css";
 import { type Activity, type ActivitySeries, type ChartRange, formatCount } from "@mesh/views";
-import { useRef, useState } from "preact/hooks";
-import { useData, useNow } from "../api/connection.ts";
-import { ErrorMessage } from "../components/kit.tsx";
+import { useState } from "preact/hooks";
+import { useNow } from "../api/connection.ts";
+import { useData } from "../api/data.ts";
+import { Loading } from "../components/kit.tsx";
 import { clock, HOUR, latency, MINUTE, moment } from "../format/times.ts";
 import { countOf } from "../format/words.ts";
 import { Chart, type ChartData, type Series } from "./chart.tsx";
@@ -19,12 +20,11 @@ export function ActivityCharts(props: {
   const work = params.get("work");
   const range = Object.keys(RANGES).find((name) => name === params.get("range")) ?? "hour";
   const queryFor = (range: string) => new URLSearchParams({ ...(work && { work }), range });
-  const { value, error } = useData<ActivitySeries>(`queue/activity?${queryFor(range)}`);
   // The previous range stays while the next one loads, so that the layout does not jump.
-  const shown = useRef(value);
-  if (value !== undefined || error !== undefined) shown.current = value;
+  const path = `queue/activity?${queryFor(range)}`;
+  const { value } = useData<ActivitySeries>(path, { keepsValue: true });
   return (
-    <section aria-label="Activity" aria-busy={value === undefined && error === undefined}>
+    <section aria-label="Activity">
       <div class="row tools">
         <h2>Activity in the last {range}</h2>
         <fieldset class="chart-ranges push" aria-label="Time range">
@@ -40,8 +40,7 @@ export function ActivityCharts(props: {
           ))}
         </fieldset>
       </div>
-      <ErrorMessage error={error} />
-      {shown.current === undefined ? null : <Charts activity={shown.current} />}
+      {value === undefined ? <Loading /> : <Charts activity={value} />}
     </section>
   );
 }

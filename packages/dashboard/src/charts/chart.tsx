@@ -1,4 +1,5 @@
 import { useState } from "preact/hooks";
+import { Empty } from "../components/kit.tsx";
 import { Ticks } from "../components/ticks.tsx";
 import { linePath } from "./scales.ts";
 
@@ -110,7 +111,7 @@ function Plot({ data, labels, ceiling }: Omit<ChartProps, "span"> & { readonly c
         <Shape series={series} ceiling={ceiling} />
         {selected === undefined ? null : <path class="chart-cursor" d={`M${index + 0.5} 0V100`} />}
       </svg>
-      {isEmpty ? <span class="chart-empty">{data.emptyText}</span> : null}
+      {isEmpty && <Empty class="chart-empty">{data.emptyText}</Empty>}
       {selected === undefined ? null : (
         <span class="hint numbers" style={{ left: `${percent}%`, translate: `-${percent}%` }}>
           {labels[index]}

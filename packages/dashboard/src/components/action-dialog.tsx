@@ -1,34 +1,40 @@
 import { formatCount } from "@mesh/views";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { Field, Proposal } from "../api/actions.ts";
+import type { Action, Field, Outcome, Proposal } from "../api/actions.ts";
+import { RequestError } from "../api/connection.ts";
 import { ErrorMessage, onPropose, ProgressBar } from "./kit.tsx";
 
-interface Toast {
-  readonly text: string;
-  readonly isBad: boolean;
+interface Toast extends Partial<Exclude<Outcome, string>> {
+  /** A failure stays until it is closed, and a pending action until it ends. */
+  readonly kind: "done" | "failed" | "pending";
 }
 
 const TOAST_MS = 12_000;
+const SLOW_MS = 3_000;
 
 /** The confirmation and the result of every action. Rendered once. */
 export function Actions() {
   const [proposal, setProposal] = useState<Proposal>();
   const [toast, setToast] = useState<Toast>();
   useEffect(() => {
-    let isRunning = false;
+    const running = new Set<string>();
     onPropose(async (action) => {
-      // A double click acts once.
-      if (isRunning) return;
       setToast(undefined);
       if ("count" in action || !action.isSure) return setProposal(action);
-      isRunning = true;
+      // A double click acts once. The text of an action names its target.
+      if (running.has(action.will)) return;
+      running.add(action.will);
+      const slow = setTimeout(() => setToast(pending(action)), SLOW_MS);
       const control = { signal: new AbortController().signal, onProgress: () => undefined };
-      setToast(await action.run({}, control).then(success, failure));
-      isRunning = false;
+      setToast(await action.run({}, control).then(success, (error) => failure(action, error)));
+      clearTimeout(slow);
+      running.delete(action.will);
     });
+    // A confirmation belongs to the view that opened it.
+    addEventListener("hashchange", () => document.querySelector("dialog")?.close());
   }, []);
   useEffect(() => {
-    if (toast === undefined || toast.isBad) return;
+    if (toast?.kind !== "done") return;
     const timer = setTimeout(() => setToast(undefined), TOAST_MS);
     return () => clearTimeout(timer);
   }, [toast]);
@@ -44,8 +50,13 @@ export function Actions() {
       )}
       <div class="toasts" role="status">
         {toast && (
-          <p class={`card ${toast.isBad ? "bad" : ""}`}>
-            {toast.text}{" "}
+          <p class={`card ${toast.kind === "failed" ? "bad" : ""}`}>
+            <span>{toast.text}</span>{" "}
+            {toast.link && (
+              <a href={toast.link.href} onClick={() => setToast(undefined)}>
+                {toast.link.label}
+              </a>
+            )}{" "}
             <button type="button" class="plain" onClick={() => setToast(undefined)}>
               Close
             </button>
@@ -56,8 +67,27 @@ export function Actions() {
   );
 }
 
-const success = (text: string): Toast => ({ text, isBad: false });
-const failure = ({ message }: Error): Toast => ({ text: `Action failed: ${message}`, isBad: true });
+const success = (outcome: Outcome): Toast => ({
+  kind: "done",
+  ...(typeof outcome === "string" ? { text: outcome } : outcome),
+});
+
+const pending = ({ name }: Action): Toast => ({
+  kind: "pending",
+  text: `${name}: waiting for the server…`,
+});
+
+const failure = ({ name }: Proposal, error: Error): Toast => ({
+  kind: "failed",
+  text: isUnanswered(error) ? `${name}: ${explain(error)}` : `Action failed: ${error.message}`,
+});
+
+/** A gateway's error says as little about the outcome as a timeout does. */
+const isUnanswered = (error: Error): boolean =>
+  error instanceof RequestError && [undefined, 502, 504].includes(error.status);
+
+const explain = (error: Error): string =>
+  isUnanswered(error) ? `${error.message} The action may still have taken effect.` : error.message;
 
 interface ConfirmationProps {
   readonly proposal: Proposal;
@@ -87,25 +117,27 @@ function useConfirmation({ proposal, onResult, onClose }: ConfirmationProps) {
     dialog.current?.showModal();
     if (!("count" in proposal)) return;
     proposal.count(control).then(setAction, (error: Error) => {
-      if (!stopped.signal.aborted) finish(failure(error));
+      if (!stopped.signal.aborted) finish(failure(proposal, new Error(error.message)));
     });
   }, []);
   const submit = (event: SubmitEvent): void => {
     event.preventDefault();
     if (phase !== "asking" || "count" in action) return;
     const form = new FormData(event.currentTarget as HTMLFormElement);
-    const given = [...form].flatMap(([name, value]) => (value === "" ? [] : [[name, `${value}`]]));
+    const given = [...form]
+      .map(([name, value]) => [name, `${value}`.trim()])
+      .filter(([, text]) => text);
     setPhase("running");
     setRefusal(undefined);
     onProgress(0);
     // The submit button is about to be disabled.
     dialog.current?.querySelector("button")?.focus();
     action.run(Object.fromEntries(given), control).then(
-      (text) => finish(success(text)),
+      (outcome) => finish(success(outcome)),
       (error: Error) => {
-        if (action.fields === undefined || stopped.signal.aborted) return finish(failure(error));
+        if (!action.fields || stopped.signal.aborted) return finish(failure(action, error));
         // The form stays open, so that its input can be corrected.
-        setRefusal(error);
+        setRefusal(new Error(explain(error)));
         setPhase("asking");
       },
     );

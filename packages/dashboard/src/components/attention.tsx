@@ -1,24 +1,18 @@
 import { type Attention, describeAttention, formatCount, summarizeError } from "@mesh/views";
 import { useMemo, useState } from "preact/hooks";
-import {
-  canBackfill,
-  cancel,
-  retry,
-  runAgain,
-  runAllMissed,
-  runMissed,
-  TOO_MANY_MISSED,
-} from "../api/actions.ts";
 import { changeSelected } from "../api/bulk-actions.ts";
 import type { ListedSchedule } from "../api/containers.ts";
 import { type AttentionFold, foldAttention } from "../api/folds.ts";
+import { cancel, retry, runAgain } from "../api/job-actions.ts";
+import { to } from "../api/links.ts";
+import { canBackfill, runAllMissed, runMissed, TOO_MANY_MISSED } from "../api/schedule-actions.ts";
 import { compareNames, idOf, labelOf } from "../api/schedule-names.ts";
 import { IF_WORKER_RUNS, useHasNoWorker } from "../api/workers.ts";
 import { needsSeconds, timingOf } from "../format/schedule-timing.ts";
 import { MINUTE, occurrenceTime } from "../format/times.ts";
 import { countOf, workName } from "../format/words.ts";
 import { WaitingJobs } from "./dependents.tsx";
-import { ActionButton, to } from "./kit.tsx";
+import { ActionButton, Empty } from "./kit.tsx";
 import { IfRetriable } from "./refusals.tsx";
 
 /** After a bad night the schedules should still be in sight. */
@@ -85,9 +79,9 @@ export function AllClear(props: { readonly all: readonly ListedSchedule[]; reado
   const condition = useHasNoWorker() ? `, ${IF_WORKER_RUNS}` : "";
   const next = first === undefined ? "" : ` Next: ${labelOf(first.row)} at ${time}${condition}.`;
   return (
-    <p class="card calm">
+    <Empty class="card calm">
       {all.length === 0 ? "There are no schedules yet." : `Nothing needs attention.${next}`}
-    </p>
+    </Empty>
   );
 }
 

@@ -1,6 +1,6 @@
 import type { Dependents, JobRow } from "@mesh/views";
+import { to } from "../api/links.ts";
 import { countOfDependents } from "../format/words.ts";
-import { to } from "./kit.tsx";
 
 const SHOWN = 3;
 

@@ -2,10 +2,11 @@ import { type FailureGroup, type FailureGroups as Failures, formatCount } from "
 import type { ComponentChild, ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { changeMatching } from "../api/bulk-actions.ts";
-import { useData } from "../api/connection.ts";
+import { useData } from "../api/data.ts";
 import { filterFor, type JobFilter, withQuery } from "../api/job-filter.ts";
+import { to } from "../api/links.ts";
 import { countOf, workName } from "../format/words.ts";
-import { ActionButton, Ago, ErrorMessage, Time, to } from "./kit.tsx";
+import { ActionButton, Ago, Empty, Loading, Time } from "./kit.tsx";
 import { useSteady } from "./steady.ts";
 
 interface Props {
@@ -24,15 +25,9 @@ export function FailureGroups(props: Props) {
   const { filter = {}, limit = 5, maxJobs, canRetry = true, isFrozen } = props;
   const query = { ...filterFor("failures", filter), maxJobs };
   const path = withQuery("queue/failures", query);
-  const loaded = useData<Failures>(path, { isLive: filter.search === undefined });
+  const loaded = useData<Failures>(path, { isLive: () => filter.search === undefined });
   const { value, ...steady } = useSteady(loaded.value, isFrozen);
-  if (value === undefined) {
-    return loaded.error ? (
-      <ErrorMessage error={loaded.error} />
-    ) : (
-      <p class="card quiet">Loading…</p>
-    );
-  }
+  if (value === undefined) return <Loading />;
   const { groups, others, searchedBackTo } = value;
   return (
     <GroupList
@@ -40,7 +35,6 @@ export function FailureGroups(props: Props) {
       limit={limit}
       others={others > 0 ? countOf(others, "failure") : undefined}
       steady={steady}
-      error={loaded.error}
       rows={groups.map((group) => (
         <Group
           key={group.error}
@@ -51,7 +45,9 @@ export function FailureGroups(props: Props) {
         />
       ))}
     >
-      {groups.length === 0 && searchedBackTo === undefined && <p>No failed Jobs.</p>}
+      {groups.length === 0 && searchedBackTo === undefined && (
+        <Empty class="">No failed Jobs.</Empty>
+      )}
       {searchedBackTo !== undefined && (
         <p>
           Only the newest failures are counted, back to Jobs created at <Time at={searchedBackTo} />
@@ -70,20 +66,15 @@ export function GroupList(props: {
   /** What the server has left out, such as "12 failures". */
   readonly others: string | undefined;
   readonly steady: Omit<ReturnType<typeof useSteady>, "value">;
-  readonly error: Error | undefined;
   readonly children?: ComponentChildren;
 }) {
-  const { label, rows, limit, others, steady, error, children } = props;
+  const { label, rows, limit, others, steady, children } = props;
   const [isExpanded, setExpanded] = useState(false);
   const shown = isExpanded ? rows : rows.slice(0, limit);
   const hidden = rows.length - shown.length;
   return (
     <div class="card failure-groups" {...steady.listeners}>
-      {(steady.isBehind || error) && (
-        <span class="stale-note quiet" title={error?.message}>
-          {error ? "Update failed" : "Updates paused"}
-        </span>
-      )}
+      {steady.isBehind && <span class="stale-note quiet">Updates paused</span>}
       <ul aria-label={label}>{shown}</ul>
       {rows.length > limit && (
         <p>

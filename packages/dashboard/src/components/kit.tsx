@@ -1,34 +1,12 @@
-import { isTimeZone } from "@mesh/cron";
-import { type At, formatCount, type ScheduleRow } from "@mesh/views";
+import { type At, formatCount } from "@mesh/views";
 import type { ComponentChildren } from "preact";
 import type { Proposal } from "../api/actions.ts";
 import { useNow } from "../api/connection.ts";
-import { type JobFilter, withQuery } from "../api/job-filter.ts";
-import { clock, fromNow, MINUTE, moment, occurrenceTime, viewerZone } from "../format/times.ts";
-import { WORDS } from "../format/words.ts";
+import { useFreshness } from "../api/data.ts";
+import { fromNow, MINUTE, moment, occurrenceTime, viewerZone } from "../format/times.ts";
+import { inNamespace, WORDS } from "../format/words.ts";
 
-// The links, labels and controls that all views share.
-
-/** Where a view is, as the part of the address after `#`. */
-export const to = {
-  overview: "#/overview",
-  handler: (work: string) => withQuery("#/overview", { work }),
-  workers: "#/workers",
-  workersOf: (work: string) => withQuery("#/workers", { work }),
-  schedules: "#/schedules",
-  schedule: (namespace: string, name: string) => `#/schedules/${namespace}/${name}`,
-  jobs: "#/jobs",
-  jobList: (filter: JobFilter) => withQuery("#/jobs", filter),
-  job: (namespace: string, id: string) => `#/jobs/${namespace}/${encodeURIComponent(id)}`,
-  nodes: "#/nodes",
-  try: ({ schedule, timezone = "UTC", dialect, dst }: ScheduleRow["spec"]) =>
-    `#/try?${new URLSearchParams({
-      e: schedule,
-      tz: timezone,
-      ...(dialect && { dialect }),
-      ...(dst && { dst }),
-    })}`,
-};
+// The labels and controls that all views share.
 
 const QUOTE_OR_INSTANT = /"(?:[^"\\]|\\.)*"|\d{4}-\d\d-\d\dT[\d:.]+Z(?: \([^)]*\))?/g;
 
@@ -44,20 +22,23 @@ export const Status = ({ of }: { readonly of: string }) => (
   <span class={`pill ${of}`}>{WORDS[of] ?? of}</span>
 );
 
-/** An instant where the viewer is; how long ago, and where else it matters, on a second line. */
-export function Time({ at, zone }: { readonly at: At; readonly zone?: string | undefined }) {
-  const now = useNow();
-  const instant = Date.parse(at);
-  const isKnown = zone !== undefined && isTimeZone(zone);
-  const isElsewhere = isKnown && clock(instant, zone) !== clock(instant);
-  const there = isElsewhere ? ` (${clock(instant, zone)} in ${zone})` : "";
-  return (
-    <time dateTime={at} title={`${at}${there}`} class="numbers">
-      {moment(instant, now)}
-      {there}
-    </time>
-  );
-}
+/** `inNamespace`, with the namespace in a quieter colour. */
+export const Name = (props: {
+  readonly namespace: string;
+  readonly children: ComponentChildren;
+}) => (
+  <>
+    {inNamespace(props.namespace, "") && <span class="quiet">{props.namespace}/</span>}
+    {props.children}
+  </>
+);
+
+/** `03:00`, with the day unless it is today. */
+export const Time = ({ at }: { readonly at: At }) => (
+  <time dateTime={at} title={at} class="numbers">
+    {moment(Date.parse(at), useNow())}
+  </time>
+);
 
 /** `03:00:12`, with the day unless it is today. */
 export const ExactTime = ({ at }: { readonly at: At }) => (
@@ -100,7 +81,6 @@ export function ActionButton({
   );
 }
 
-/** The error of a failed request, if there is one. */
 export function ErrorMessage({ error }: { readonly error?: Error | undefined }) {
   if (error === undefined) return null;
   return (
@@ -109,6 +89,23 @@ export function ErrorMessage({ error }: { readonly error?: Error | undefined }) 
     </p>
   );
 }
+
+/** Whether a request of the open view has failed or was refused, or its data is out of date. */
+export function useIsUnreliable(): boolean {
+  const { failure, refusal } = useFreshness();
+  return (failure ?? refusal) !== undefined;
+}
+
+/** Says that there is nothing, or that all is well. It is withdrawn while that is not known. */
+export function Empty(props: { readonly class?: string; readonly children: ComponentChildren }) {
+  const { class: look = "card quiet", children } = props;
+  if (useIsUnreliable()) return <p class={`unknown ${look}`}>Not known at the moment.</p>;
+  return <p class={`empty ${look}`}>{children}</p>;
+}
+
+/** Stands in for data that has not arrived. After a failure, the view's notice says why. */
+export const Loading = () =>
+  useIsUnreliable() ? null : <p class="card quiet loading">Loading…</p>;
 
 export const zoneName = viewerZone.replaceAll("_", " ");
 

@@ -1,12 +1,9 @@
 import type { JobLink, Refusals } from "@mesh/views";
 import type { ComponentChildren } from "preact";
-import { useData } from "../api/connection.ts";
-import { withQuery } from "../api/job-filter.ts";
+import { useData } from "../api/data.ts";
+import { jobPath } from "../api/links.ts";
 
 // What replaces the button of an action that the server would refuse.
-
-export const refusalsPath = ({ namespace, id }: JobLink): string =>
-  withQuery(`jobs/${encodeURIComponent(id)}/refusals`, { namespace });
 
 const PAST = { retry: "retried", rerun: "run again", delete: "deleted" } as const;
 
@@ -32,7 +29,7 @@ export function IfRetriable(props: {
   readonly job: JobLink;
   readonly children: ComponentChildren;
 }) {
-  const { value, error } = useData<Refusals>(refusalsPath(props.job));
+  const { value, error } = useData<Refusals>(jobPath(props.job, "refusals"));
   if ((value ?? error) === undefined) return null;
   const retry = value?.retry;
   return retry ? <RefusalNotes subject="It" refusals={{ retry }} /> : props.children;

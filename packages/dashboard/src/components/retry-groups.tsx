@@ -1,11 +1,13 @@
 import { formatCount, type RetryGroups as Retries, type RetryGroup } from "@mesh/views";
 import { changeMatching } from "../api/bulk-actions.ts";
-import { useData, useNow } from "../api/connection.ts";
+import { useNow } from "../api/connection.ts";
+import { useData } from "../api/data.ts";
 import { withQuery } from "../api/job-filter.ts";
+import { to } from "../api/links.ts";
 import { fromNow } from "../format/times.ts";
 import { countOf } from "../format/words.ts";
 import { GroupList } from "./failure-groups.tsx";
-import { ActionButton, Ago, ErrorMessage, to } from "./kit.tsx";
+import { ActionButton, Ago } from "./kit.tsx";
 import { useSteady } from "./steady.ts";
 
 const SHOWN = 4;
@@ -21,8 +23,7 @@ export function RetryGroups(props: {
   const { work, maxJobs } = props;
   const loaded = useData<Retries>(withQuery("queue/retries", { work, maxJobs }));
   const { value, ...steady } = useSteady(loaded.value, props.isFrozen);
-  if (value === undefined) return <ErrorMessage error={loaded.error} />;
-  if (value.groups.length === 0) return null;
+  if (value === undefined || value.groups.length === 0) return null;
   return (
     <section>
       <h2>Retrying after an error</h2>
@@ -31,7 +32,6 @@ export function RetryGroups(props: {
         limit={SHOWN}
         others={value.others > 0 ? countOf(value.others, "Job") : undefined}
         steady={steady}
-        error={loaded.error}
         rows={value.groups.map((group) => (
           <Group key={`${group.work} ${group.error}`} group={group} />
         ))}

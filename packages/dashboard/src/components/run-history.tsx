@@ -1,11 +1,12 @@
 import { isTimeZone } from "@mesh/cron";
 import { formatDuration, type RunRow, type ScheduleRow, summarizeError } from "@mesh/views";
 import { useState } from "preact/hooks";
-import { retry, runAgain } from "../api/actions.ts";
+import { retry, runAgain } from "../api/job-actions.ts";
+import { to } from "../api/links.ts";
 import { describedZone, needsSeconds } from "../format/schedule-timing.ts";
 import { clock, lateness, occurrenceTime } from "../format/times.ts";
 import { stateOf } from "../format/words.ts";
-import { ActionButton, Status, to } from "./kit.tsx";
+import { ActionButton, Status } from "./kit.tsx";
 
 /** Of a schedule that runs each minute, nobody wants to read a hundred lines at once. */
 const SHOWN = 12;

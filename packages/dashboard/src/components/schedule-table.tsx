@@ -1,8 +1,9 @@
 import { formatCount, formatDuration, type Mark, type Strips } from "@mesh/views";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import { useData } from "../api/connection.ts";
 import type { ListedSchedule } from "../api/containers.ts";
+import { useData } from "../api/data.ts";
 import { foldSchedules, type ScheduleFold } from "../api/folds.ts";
+import { to } from "../api/links.ts";
 import { idOf, labelOf } from "../api/schedule-names.ts";
 import { IF_WORKER_RUNS, useHasNoWorker } from "../api/workers.ts";
 import {
@@ -14,7 +15,6 @@ import {
 } from "../format/schedule-timing.ts";
 import { fromNow, occurrenceTime, SECOND, viewerZone } from "../format/times.ts";
 import { countOf } from "../format/words.ts";
-import { to } from "./kit.tsx";
 import { Ticks } from "./ticks.tsx";
 import { Strip } from "./timeline.tsx";
 

@@ -35,3 +35,23 @@ export function useSteady<T>(latest: T | undefined, isLocked = false) {
     listeners,
   };
 }
+
+/**
+ * `useSteady` for the rows of a list. While it is frozen, no row moves, appears or disappears, but
+ * each shows its latest figures. `isBehind` tells that the list would differ by now.
+ */
+export function useSteadyRows<Row>(
+  latest: readonly Row[],
+  keyOf: (row: Row) => string,
+  isLocked = false,
+) {
+  const {
+    value: held = latest,
+    listeners,
+    isFrozen,
+  } = useSteady(latest.length === 0 ? undefined : latest, isLocked);
+  const byKey = new Map(latest.map((row) => [keyOf(row), row]));
+  const rows = held.map((row) => byKey.get(keyOf(row)) ?? row);
+  const isBehind = rows.length !== latest.length || rows.some((row, i) => row !== latest[i]);
+  return { rows, isBehind, isFrozen, listeners };
+}

@@ -1,9 +1,9 @@
 import { formatDuration } from "@mesh/views";
 import { useRef, useState } from "preact/hooks";
+import { to } from "../api/links.ts";
 import type { Drawn, Span } from "../format/schedule-timing.ts";
 import { clock, MINUTE, occurrenceTime } from "../format/times.ts";
 import { stateOf, stateOfMany, WORDS } from "../format/words.ts";
-import { to } from "./kit.tsx";
 
 const kindOf = ({ kind, isOverdue }: Drawn): string => (isOverdue ? "overdue" : kind);
 

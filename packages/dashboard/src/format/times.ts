@@ -1,6 +1,7 @@
 // Times as people read them: the viewer's zone unless another is given, no seconds without need.
 
-import { formatDuration, type RunRow } from "@mesh/views";
+import { isTimeZone } from "@mesh/cron";
+import { type At, formatDuration, type RunRow } from "@mesh/views";
 
 const formats = new Map<string, Intl.DateTimeFormat>();
 
@@ -48,6 +49,21 @@ export const moment = (at: number, now: number, timeZone = viewerZone): string =
 /** Like `moment`, with seconds on request. */
 export const occurrenceTime = (at: number, now: number, hasSeconds: boolean): string =>
   dayPrefix(at, now, viewerZone) + (hasSeconds ? seconds(at) : clock(at));
+
+/** Like `moment`, with seconds if the instant has any. */
+export const occurrenceText = (at: At): string =>
+  occurrenceTime(Date.parse(at), Date.now(), Date.parse(at) % MINUTE !== 0);
+
+/** ` (Mon 06:00 in Asia/Tokyo)`; empty without a known zone, or if it has the viewer's time. */
+export function inOtherZone(at: number, timeZone: string | undefined, hasSeconds = false): string {
+  if (timeZone === undefined || !isTimeZone(timeZone)) return "";
+  const there = weekdayTime(at, timeZone, hasSeconds);
+  return there === weekdayTime(at, viewerZone, hasSeconds) ? "" : ` (${there} in ${timeZone})`;
+}
+
+/** `Mon 06:00` */
+export const weekdayTime = (at: number, timeZone: string, hasSeconds: boolean): string =>
+  `${format(at, { weekday: "short", timeZone })} ${(hasSeconds ? seconds : clock)(at, timeZone)}`;
 
 function dayPrefix(at: number, now: number, timeZone: string): string {
   const dateOf = (one: number) => format(one, { dateStyle: "medium", timeZone });

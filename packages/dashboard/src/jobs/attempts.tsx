@@ -5,7 +5,8 @@ import {
   type JobPage,
   type WorkerRow,
 } from "@mesh/views";
-import { useData, useNow } from "../api/connection.ts";
+import { useNow } from "../api/connection.ts";
+import { useData } from "../api/data.ts";
 import { ExactTime } from "../components/kit.tsx";
 import { SECOND } from "../format/times.ts";
 import { countOf } from "../format/words.ts";

@@ -1,7 +1,7 @@
 import { formatCount, type JobFilterField, type JobTotals } from "@mesh/views";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { DUE_LABELS, FILTER_LABELS, type JobFilter, waitingLabel } from "../api/job-filter.ts";
-import { to } from "../components/kit.tsx";
+import { to } from "../api/links.ts";
 import { DAY, HOUR, MINUTE } from "../format/times.ts";
 import { isSearch } from "./list-state.ts";
 

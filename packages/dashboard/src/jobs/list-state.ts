@@ -1,6 +1,7 @@
 import type { JobList } from "@mesh/views";
 import { useMemo, useState } from "preact/hooks";
-import { get, useLink, useLoaded } from "../api/connection.ts";
+import { get, useLink } from "../api/connection.ts";
+import { useLoaded } from "../api/data.ts";
 import { type JobFilter, withQuery } from "../api/job-filter.ts";
 import { readPage } from "./read-page.ts";
 
@@ -49,21 +50,25 @@ export function useJobPage({ filter, cursors = [], rounds = 1 }: ListState) {
   const cache = useMemo(() => ({ own, responses: new Map<string, JobList>() }), [pageKey]);
   if (cache.own !== own) Object.assign(cache, { own, responses: new Map() });
   const [partial, setPartial] = useState<{ readonly of: object; readonly page: JobList }>();
-  const loaded = useLoaded(`${rounds}${pageKey}`, async (_, signal) => {
-    const { responses } = cache;
-    const onPartial = (page: JobList): void => {
-      signal.throwIfAborted();
-      setPartial({ of: cache, page });
-    };
-    const read = async (query: object): Promise<JobList> => {
-      const path = withQuery("queue/jobs", { ...filter, ...query });
-      const response = responses.get(path) ?? (await get<JobList>(path));
-      const isScan = isSearch(filter) || response.searchedBackTo !== undefined;
-      if (isScan || responses.size > 0) responses.set(path, response);
-      return response;
-    };
-    const page = await readPage({ cursor, rounds, read, onPartial });
-    return { ...page, isLive: responses.size === 0 };
-  });
+  const loaded = useLoaded(
+    `${rounds}${pageKey}`,
+    async (_, signal) => {
+      const { responses } = cache;
+      const onPartial = (page: JobList): void => {
+        signal.throwIfAborted();
+        setPartial({ of: cache, page });
+      };
+      const read = async (query: object): Promise<JobList> => {
+        const path = withQuery("queue/jobs", { ...filter, ...query });
+        const response = responses.get(path) ?? (await get<JobList>(path, signal));
+        const isScan = isSearch(filter) || response.searchedBackTo !== undefined;
+        if (isScan || responses.size > 0) responses.set(path, response);
+        return response;
+      };
+      const page = await readPage({ cursor, rounds, read, onPartial });
+      return { ...page, isLive: responses.size === 0 };
+    },
+    { isLive: (page) => page.isLive },
+  );
   return { ...loaded, pageKey, partial: partial?.of === cache ? partial.page : undefined };
 }

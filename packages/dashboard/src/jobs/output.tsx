@@ -1,7 +1,6 @@
 import type { Attempt, QueueJobPage } from "@mesh/views";
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { useData } from "../api/connection.ts";
-import { ErrorMessage } from "../components/kit.tsx";
+import { useData } from "../api/data.ts";
 import { seconds } from "../format/times.ts";
 import { countOf } from "../format/words.ts";
 
@@ -52,14 +51,13 @@ const MAX_CHARACTERS = 500_000;
 
 /** What an attempt's container printed. */
 export function Output({ of }: { readonly of: Attempt }) {
-  const { value: pieces, error } = useData<readonly Piece[]>(
+  const { value: pieces } = useData<readonly Piece[]>(
     `output/${encodeURIComponent(of.id)}?maxCharacters=${MAX_CHARACTERS}`,
     { pollWhile: () => of.endedAt === undefined },
   );
   return (
     <section>
       <h2>Output</h2>
-      <ErrorMessage error={error} />
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls, also without a mouse */}
       <pre class="card terminal" tabIndex={0}>
         {pieces?.length === 0 ? "No output." : null}

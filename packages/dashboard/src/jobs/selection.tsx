@@ -2,8 +2,9 @@ import type { About, JobRow, Refusals } from "@mesh/views";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { changeSelected, VERBS, type Verb, verbsOfJob } from "../api/bulk-actions.ts";
 import { get, useLink } from "../api/connection.ts";
+import { jobPath } from "../api/links.ts";
 import { ActionButton } from "../components/kit.tsx";
-import { RefusalNotes, refusalsPath } from "../components/refusals.tsx";
+import { RefusalNotes } from "../components/refusals.tsx";
 import { keyOf } from "./read-page.ts";
 
 export interface Selection {
@@ -59,7 +60,7 @@ export function useSelected({ jobs, selection: { keys } }: Props, { hasQueue }: 
   // One request at a time leaves the browser's other connections to the action.
   useEffect(() => {
     if (next === undefined) return;
-    get<Refusals>(refusalsPath(next))
+    get<Refusals>(jobPath(next, "refusals"))
       .catch((): Refusals => ({}))
       .then(({ rerun: _, ...refusals }) => {
         known.set(keyOf(next), refusals);

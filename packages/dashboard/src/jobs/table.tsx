@@ -1,8 +1,9 @@
 import { type About, type JobRow, summarizeError } from "@mesh/views";
 import { useNow } from "../api/connection.ts";
 import type { JobFilter } from "../api/job-filter.ts";
+import { to } from "../api/links.ts";
 import { FailedDependency, WaitingJobs } from "../components/dependents.tsx";
-import { readable, Status, to } from "../components/kit.tsx";
+import { readable, Status } from "../components/kit.tsx";
 import { fromNow } from "../format/times.ts";
 import { stateOf, workName } from "../format/words.ts";
 import { keyOf } from "./read-page.ts";

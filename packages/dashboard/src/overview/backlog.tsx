@@ -5,8 +5,9 @@ import {
   type HandlerOverview,
   type Overview,
 } from "@mesh/views";
-import { useData } from "../api/connection.ts";
-import { to } from "../components/kit.tsx";
+import { useData } from "../api/data.ts";
+import { to } from "../api/links.ts";
+import { Empty } from "../components/kit.tsx";
 import { listOfCause } from "./cause-lists.ts";
 import { queuedOf } from "./counts.tsx";
 
@@ -48,7 +49,7 @@ export function BacklogCard(props: {
   const { isEstimate } = props.backlog;
   const queued = queuedOf(props.backlog);
   const causes = mainCauses(queuedCauses(props.backlog));
-  if (queued === 0) return <p class="card calm">No Jobs are queued.</p>;
+  if (queued === 0) return <Empty class="card calm">No Jobs are queued.</Empty>;
   return (
     <section class="card backlog" aria-label="Backlog">
       <p>

@@ -6,7 +6,7 @@ import {
   type StatusCounts,
 } from "@mesh/views";
 import type { JobFilter } from "../api/job-filter.ts";
-import { to } from "../components/kit.tsx";
+import { to } from "../api/links.ts";
 import { queuedFilter } from "./cause-lists.ts";
 
 export const STATUS_LABELS: Readonly<Record<JobStatus, string>> = {

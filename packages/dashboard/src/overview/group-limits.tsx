@@ -7,9 +7,11 @@ import {
 } from "@mesh/views";
 import { useState } from "preact/hooks";
 import type { Action, Field } from "../api/actions.ts";
-import { post, useData } from "../api/connection.ts";
+import { post } from "../api/connection.ts";
+import { useData } from "../api/data.ts";
 import { withQuery } from "../api/job-filter.ts";
-import { ActionButton, ErrorMessage, to } from "../components/kit.tsx";
+import { to } from "../api/links.ts";
+import { ActionButton, Empty } from "../components/kit.tsx";
 import { groupFilter, groupKey, groupLabel } from "./groups.ts";
 import { changedLimits, describeLimits, queueLabel, queuePath, queueScope } from "./queues.ts";
 
@@ -20,7 +22,7 @@ export function GroupLimitsTable({ handler }: { readonly handler: HandlerOvervie
   // The cursor of each page after the first, up to the one that is shown.
   const [cursors, setCursors] = useState<readonly string[]>([]);
   const query = { limit: PAGE_SIZE, cursor: cursors.at(-1) };
-  const { value, error } = useData<GroupLimitsList>(
+  const { value } = useData<GroupLimitsList>(
     withQuery(`${queuePath(handler)}/group-limits`, query),
   );
   const { items = [], cursor } = value ?? {};
@@ -42,9 +44,8 @@ export function GroupLimitsTable({ handler }: { readonly handler: HandlerOvervie
           <ActionButton kind="plain" action={setByName(handler)} />
         </div>
       </div>
-      <ErrorMessage error={error} />
       {value && items.length === 0 && (
-        <p class="card quiet">No {cursors.length > 0 && "further "}group has its own limits.</p>
+        <Empty>No {cursors.length > 0 && "further "}group has its own limits.</Empty>
       )}
       {items.length > 0 && <Table handler={handler} items={items} />}
     </section>

@@ -1,5 +1,6 @@
 import type { HandlerOverview } from "@mesh/views";
-import { ActionButton, to } from "../components/kit.tsx";
+import { to } from "../api/links.ts";
+import { ActionButton, Empty } from "../components/kit.tsx";
 import { queuedFilter } from "./cause-lists.ts";
 import { CountCell, queuedOf } from "./counts.tsx";
 import { groupFilter, groupKey, groupLabel } from "./groups.ts";
@@ -41,7 +42,7 @@ export function GroupTable({ handler }: { readonly handler: HandlerOverview }) {
         </span>
       </div>
       {rows.length === 0 ? (
-        <p class="card quiet">No group has queued or running Jobs.</p>
+        <Empty>No group has queued or running Jobs.</Empty>
       ) : (
         <div class="card records">
           <table>

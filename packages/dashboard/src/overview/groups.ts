@@ -1,7 +1,7 @@
 import type { GroupName } from "@mesh/views";
+import { inNamespace } from "../format/words.ts";
 
-export const groupLabel = ({ namespace, name }: GroupName): string =>
-  namespace === "default" ? name : `${namespace}/${name}`;
+export const groupLabel = ({ namespace, name }: GroupName): string => inNamespace(namespace, name);
 
 /** Unique for each group, and empty for none. */
 export const groupKey = (group: GroupName | undefined): string =>

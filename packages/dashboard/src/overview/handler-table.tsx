@@ -1,6 +1,7 @@
 import { formatCount, type HandlerOverview, type Overview } from "@mesh/views";
 import { useMemo, useState } from "preact/hooks";
-import { to } from "../components/kit.tsx";
+import { to } from "../api/links.ts";
+import { Empty } from "../components/kit.tsx";
 import { useSteady } from "../components/steady.ts";
 import { latency } from "../format/times.ts";
 import { Cause, queuedCauses } from "./backlog.tsx";
@@ -54,11 +55,11 @@ export function HandlerTable({ overview }: { readonly overview: Overview }) {
         )}
       </div>
       {matches.length === 0 ? (
-        <p class="card quiet">
+        <Empty>
           {search === ""
             ? "A handler appears here once a worker starts or a Job is enqueued."
             : "No handler matches this search."}
-        </p>
+        </Empty>
       ) : (
         <div class="card records" {...listeners}>
           <table>

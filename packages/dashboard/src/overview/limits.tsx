@@ -1,7 +1,8 @@
 import type { HandlerOverview, LimitUse, QueueLimits } from "@mesh/views";
 import type { Action, Field } from "../api/actions.ts";
 import { post } from "../api/connection.ts";
-import { ActionButton, to } from "../components/kit.tsx";
+import { to } from "../api/links.ts";
+import { ActionButton } from "../components/kit.tsx";
 import { Usage } from "../components/usage.tsx";
 import {
   changedLimits,

@@ -8,18 +8,17 @@ import {
   type WaitRow,
 } from "@mesh/views";
 import type { ComponentChildren } from "preact";
-import { cancel, deleteJob, promote, retry, runAgain } from "../api/actions.ts";
 import { verbsOfJob } from "../api/bulk-actions.ts";
-import { useData } from "../api/connection.ts";
-import { withQuery } from "../api/job-filter.ts";
+import { useData } from "../api/data.ts";
+import { cancel, deleteJob, promote, retry, runAgain } from "../api/job-actions.ts";
+import { jobPath, to } from "../api/links.ts";
 import {
   ActionButton,
-  ErrorMessage,
   ExactTime,
+  Loading,
   ProgressBar,
   readable,
   Status,
-  to,
 } from "../components/kit.tsx";
 import { RefusalNotes } from "../components/refusals.tsx";
 import { clock, day, MINUTE, seconds } from "../format/times.ts";
@@ -53,8 +52,8 @@ export function JobView(props: {
   readonly about: About | undefined;
 }) {
   const { namespace, id, about } = props;
-  const path = `${about?.hasQueue ? "queue/" : ""}jobs/${encodeURIComponent(id)}`;
-  const { value: job, error } = useData<Job>(about && withQuery(path, { namespace }), {
+  const path = `${about?.hasQueue ? "queue/" : ""}${jobPath({ namespace, id })}`;
+  const { value: job } = useData<Job>(about && path, {
     pollWhile: (one) =>
       one.status === "running" || one.children?.some(({ status }) => status === "running") === true,
   });
@@ -70,9 +69,7 @@ export function JobView(props: {
       </nav>
       {job && about ? <Header job={job} about={about} /> : <h1>{id}</h1>}
       <RefusalNotes subject="This Job" refusals={job?.refusals} />
-      <ErrorMessage error={error} />
-      {job && about && <Details job={job} about={about} />}
-      {!job && !error && <p class="card quiet">Loading…</p>}
+      {job && about ? <Details job={job} about={about} /> : <Loading />}
     </div>
   );
 }

@@ -1,7 +1,8 @@
 import type { About, JobList, JobTotals } from "@mesh/views";
 import { useRef } from "preact/hooks";
 import { changeMatching, VERBS, verbsOfFilter } from "../api/bulk-actions.ts";
-import { reloadAll, useData } from "../api/connection.ts";
+import { reloadAll } from "../api/connection.ts";
+import { useData } from "../api/data.ts";
 import {
   describeFilter,
   filterFor,
@@ -9,8 +10,9 @@ import {
   statusWordOf,
   withQuery,
 } from "../api/job-filter.ts";
+import { to } from "../api/links.ts";
 import { FailureGroups } from "../components/failure-groups.tsx";
-import { ActionButton, Time, to } from "../components/kit.tsx";
+import { ActionButton, Empty, Loading, Time } from "../components/kit.tsx";
 import { RetryGroups } from "../components/retry-groups.tsx";
 import { useSteady } from "../components/steady.ts";
 import { countOf } from "../format/words.ts";
@@ -49,7 +51,7 @@ export function JobsView(
   // Unlike following a link, this keeps the focus where it is.
   const navigate = (next: ListState, isCorrection = false): void =>
     (isCorrection ? replaceParams : pushParams)(formatListState(next));
-  if (about === undefined) return <p class="card quiet job-list">Loading…</p>;
+  if (about === undefined) return <Loading />;
   return (
     <>
       <StatusTabs filter={filter} totals={totals} />
@@ -83,8 +85,8 @@ function Results(
   const selectedJobs = useSelected({ jobs: selectable, selection }, about);
   if (error !== undefined && page === undefined) {
     return (
-      <p class="card job-list list-error" role="alert">
-        <span class="bad">{error.message}</span> <a href={to.jobs}>Clear all filters</a>
+      <p class="card job-list list-error">
+        <a href={to.jobs}>Clear all filters</a>
       </p>
     );
   }
@@ -105,9 +107,7 @@ function Results(
         <div class="list-bar">
           {!isReadOnly && <SelectAll jobs={selectable} selection={selection} />}
           <strong role="status">{selected > 0 ? `${selected} selected` : summary}</strong>
-          <span class={`list-note ${error ? "bad" : "quiet"}`}>
-            {error?.message ?? (isBehind ? "Updates paused" : "")}
-          </span>
+          <span class="list-note quiet">{isBehind ? "Updates paused" : ""}</span>
           <div class="list-actions">
             <SelectionActions selected={selectedJobs} about={about} />
             {selected === 0 && page?.isLive === false && (
@@ -129,7 +129,7 @@ function Results(
           )}
         </div>
         <SelectionNotes selected={selectedJobs} />
-        {isEmpty && <p class="list-empty quiet">{emptyText(state, page)}</p>}
+        {isEmpty && <Empty class="list-empty quiet">{emptyText(state, page)}</Empty>}
         <Pager state={state} navigate={navigate} page={page} partial={partial} />
       </div>
     </>

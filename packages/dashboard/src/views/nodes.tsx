@@ -1,6 +1,7 @@
 import type { ContainerStrip } from "@mesh/views";
-import { useData, useNow } from "../api/connection.ts";
-import { Ago, ErrorMessage } from "../components/kit.tsx";
+import { useNow } from "../api/connection.ts";
+import { useData } from "../api/data.ts";
+import { Ago, Empty, Loading } from "../components/kit.tsx";
 import { Strip } from "../components/timeline.tsx";
 import { DAY } from "../format/times.ts";
 
@@ -34,13 +35,13 @@ interface Resources {
 }
 
 export function NodesView() {
-  const { value: nodes, error } = useData<readonly Node[]>("nodes");
+  const { value: nodes } = useData<readonly Node[]>("nodes");
   return (
     <>
-      <ErrorMessage error={error} />
       <h2>Nodes</h2>
+      {nodes === undefined && <Loading />}
       {nodes?.length === 0 ? (
-        <p class="card quiet">No node has joined yet.</p>
+        <Empty>No node has joined yet.</Empty>
       ) : (
         <div class="nodes">
           {nodes?.map((node) => (

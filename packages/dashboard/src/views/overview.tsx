@@ -1,11 +1,13 @@
 import "../styles/overview.css";
 import "../styles/records.css";
 import type { Attention, HandlerOverview, Overview } from "@mesh/views";
-import { useData, useNow } from "../api/connection.ts";
+import { useNow } from "../api/connection.ts";
+import { useData } from "../api/data.ts";
+import { to } from "../api/links.ts";
 import { ActivityCharts } from "../charts/activity.tsx";
 import { AttentionList } from "../components/attention.tsx";
 import { FailureGroups } from "../components/failure-groups.tsx";
-import { ErrorMessage, to } from "../components/kit.tsx";
+import { Empty, Loading } from "../components/kit.tsx";
 import { RetryGroups } from "../components/retry-groups.tsx";
 import { countOf } from "../format/words.ts";
 import { BacklogCard } from "../overview/backlog.tsx";
@@ -27,15 +29,14 @@ export function OverviewView(props: {
   readonly onParams: (next: URLSearchParams) => void;
 }) {
   const work = props.params.get("work") || undefined;
-  const { value: overview, error } = useData<Overview>("queue/overview");
+  const { value: overview } = useData<Overview>("queue/overview");
   const handler = overview?.handlers.find((one) => one.work === work);
   const counts = (work === undefined ? overview : handler)?.counts;
   return (
     <>
       {work === undefined ? null : <HandlerHeader work={work} handler={handler} />}
-      <ErrorMessage error={error} />
       {overview === undefined ? (
-        error === undefined && <p class="card quiet loading">Loading…</p>
+        <Loading />
       ) : (
         <div key={work}>
           {work === undefined ? (
@@ -109,7 +110,7 @@ function OneHandler(props: {
 }) {
   const { handler, asOf } = props;
   if (handler === undefined) {
-    return <p class="card quiet">No Job or worker has a handler with this name.</p>;
+    return <Empty>No Job or worker has a handler with this name.</Empty>;
   }
   const { work, backlog, counts, oldestDueAt } = handler;
   return (

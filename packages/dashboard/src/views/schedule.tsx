@@ -1,12 +1,14 @@
 import { isTimeZone } from "@mesh/cron";
 import type { RunRow, ScheduleRow, Strips } from "@mesh/views";
 import { useRef } from "preact/hooks";
-import { remove, resume, runNow, suspend } from "../api/actions.ts";
-import { useData, useNow } from "../api/connection.ts";
+import { useNow } from "../api/connection.ts";
+import { useData } from "../api/data.ts";
+import { to } from "../api/links.ts";
+import { remove, resume, runNow, suspend } from "../api/schedule-actions.ts";
 import { idOf, labelOf } from "../api/schedule-names.ts";
 import { useSchedules } from "../api/schedules.ts";
 import { IF_WORKER_RUNS, useHasNoWorker } from "../api/workers.ts";
-import { ActionButton, ErrorMessage, to } from "../components/kit.tsx";
+import { ActionButton, ErrorMessage } from "../components/kit.tsx";
 import { RunHistory } from "../components/run-history.tsx";
 import { Ticks } from "../components/ticks.tsx";
 import { Strip } from "../components/timeline.tsx";
@@ -46,16 +48,13 @@ export function ScheduleView(props: {
 }) {
   const { namespace, name, hasQueue } = props;
   const now = useNow();
-  const { all, isPartial, error } = useSchedules();
+  const { all, isPartial } = useSchedules();
   const row = all?.find((one) => one.namespace === namespace && idOf(one) === name);
   if (row === undefined) {
     return (
-      <>
-        <ErrorMessage error={error} />
-        <p class="card quiet">
-          {all === undefined || isPartial ? "Loading…" : `There is no schedule ${name}.`}
-        </p>
-      </>
+      <p class="card quiet">
+        {all === undefined || isPartial ? "Loading…" : `There is no schedule ${name}.`}
+      </p>
     );
   }
   return <Known hasQueue={hasQueue} row={row} now={now} />;

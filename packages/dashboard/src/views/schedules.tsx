@@ -1,13 +1,14 @@
 import type { Attention, Pause } from "@mesh/views";
 import { useMemo, useState } from "preact/hooks";
-import { resume, suspend, suspendAll } from "../api/actions.ts";
-import { useData, useNow } from "../api/connection.ts";
+import { useNow } from "../api/connection.ts";
 import { type ListedSchedule, useContainers } from "../api/containers.ts";
+import { useData } from "../api/data.ts";
 import { foldUidOf } from "../api/folds.ts";
+import { resume, suspend, suspendAll } from "../api/schedule-actions.ts";
 import { idOf, labelOf } from "../api/schedule-names.ts";
 import { useSchedules } from "../api/schedules.ts";
 import { AllClear, AttentionList } from "../components/attention.tsx";
-import { ActionButton, ErrorMessage } from "../components/kit.tsx";
+import { ActionButton, Loading } from "../components/kit.tsx";
 import { Table } from "../components/schedule-table.tsx";
 import { Legend } from "../components/timeline.tsx";
 import { lastHour, type Span } from "../format/schedule-timing.ts";
@@ -36,7 +37,7 @@ export function SchedulesView(props: {
   const now = useNow();
   /** Nothing starts before this. */
   const pausedUntil = pause === undefined ? now : Date.parse(pause.until);
-  const { all: schedules, isPartial = false, error } = useSchedules();
+  const { all: schedules, isPartial } = useSchedules();
   const [text, setText] = useState("");
   const [window, setWindow] = useState(FIRST);
   const { value: attention } = useData<readonly Attention[]>("attention");
@@ -56,7 +57,7 @@ export function SchedulesView(props: {
   };
   const minute = now - (now % MINUTE);
   const span = WINDOWS[window]?.(minute) ?? { from: minute - DAY, to: minute };
-  const { containers, error: containersError } = useContainers(span, hasNodes);
+  const containers = useContainers(span, hasNodes);
   const all = useMemo(
     () => schedules && containers && [...schedules, ...containers],
     [schedules, containers],
@@ -73,7 +74,6 @@ export function SchedulesView(props: {
       {hasQueue ? <BacklogBanner /> : null}
       {all && <AttentionList attention={attention} all={all} now={now} hasQueue={hasQueue} />}
       {all && attention?.length === 0 && <AllClear all={all} now={now} />}
-      <ErrorMessage error={error ?? containersError} />
       <div class="row tools">
         <h2>Schedules</h2>
         <label class="push">
@@ -103,7 +103,7 @@ export function SchedulesView(props: {
         )}
       </div>
       {all === undefined ? (
-        <p class="card quiet">Loading schedules…</p>
+        <Loading />
       ) : (
         <Table
           rows={shown}

@@ -1,8 +1,10 @@
 import "../styles/records.css";
 import { formatCount, type WorkerRow } from "@mesh/views";
 import { useState } from "preact/hooks";
-import { useData, useNow } from "../api/connection.ts";
-import { ErrorMessage, Time, to } from "../components/kit.tsx";
+import { useNow } from "../api/connection.ts";
+import { useData } from "../api/data.ts";
+import { to } from "../api/links.ts";
+import { Empty, Loading, Time } from "../components/kit.tsx";
 import { Usage } from "../components/usage.tsx";
 import { fromNow, SECOND } from "../format/times.ts";
 import { countOf } from "../format/words.ts";
@@ -15,7 +17,7 @@ const SHOWN_HANDLERS = 8;
  */
 export function WorkersView({ params }: { readonly params: URLSearchParams }) {
   const work = params.get("work") || undefined;
-  const { value: workers, error } = useData<readonly WorkerRow[]>("workers");
+  const { value: workers } = useData<readonly WorkerRow[]>("workers");
   return (
     <>
       {work && (
@@ -23,9 +25,8 @@ export function WorkersView({ params }: { readonly params: URLSearchParams }) {
           <a href={to.workers}>Workers</a> / with the handler {work}
         </nav>
       )}
-      <ErrorMessage error={error} />
       {workers === undefined ? (
-        error === undefined && <p class="card quiet loading">Loading…</p>
+        <Loading />
       ) : (
         <WorkerTable workers={workers.filter(({ handlers }) => !work || handlers.includes(work))} />
       )}
@@ -37,10 +38,10 @@ function WorkerTable({ workers }: { readonly workers: readonly WorkerRow[] }) {
   const now = useNow(SECOND);
   if (workers.length === 0) {
     return (
-      <p class="card caution">
+      <Empty class="card caution">
         <strong>No worker is running.</strong> Jobs stay queued until a process with their handler
         calls <code>start()</code> or <code>runDue()</code>.
-      </p>
+      </Empty>
     );
   }
   const total = (field: "running" | "concurrency"): string =>

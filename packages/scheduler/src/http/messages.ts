@@ -32,7 +32,9 @@ export function queryOf({ searchParams }: URL, names: readonly string[] | undefi
   return key === undefined ? query : { ...others, key };
 }
 
+/** A URL loses the segments `.` and `..`, so these names are written `=.` and `=..` in a path. */
 export function decodeName(encoded: string): string {
+  if (/^=\.\.?$/.test(encoded)) return encoded.slice(1);
   try {
     return decodeURIComponent(encoded);
   } catch {

@@ -1,0 +1,33 @@
+import type { JobLink, ScheduleRow } from "@mesh/views";
+import { type JobFilter, withQuery } from "./job-filter.ts";
+
+// The addresses of the views, and the paths of the API that contain a name.
+
+/** Where a view is, as the part of the address after `#`. */
+export const to = {
+  overview: "#/overview",
+  handler: (work: string) => withQuery("#/overview", { work }),
+  workers: "#/workers",
+  workersOf: (work: string) => withQuery("#/workers", { work }),
+  schedules: "#/schedules",
+  schedule: (namespace: string, name: string) => `#/schedules/${namespace}/${name}`,
+  jobs: "#/jobs",
+  jobList: (filter: JobFilter) => withQuery("#/jobs", filter),
+  job: (namespace: string, id: string) => `#/jobs/${namespace}/${encodeURIComponent(id)}`,
+  nodes: "#/nodes",
+  try: ({ schedule, timezone = "UTC", dialect, dst }: ScheduleRow["spec"]) =>
+    `#/try?${new URLSearchParams({
+      e: schedule,
+      tz: timezone,
+      ...(dialect && { dialect }),
+      ...(dst && { dst }),
+    })}`,
+};
+
+/** A name as a segment of an API path. A URL loses the segments `.` and `..`, even if encoded. */
+export const segmentOf = (name: string): string =>
+  /^\.\.?$/.test(name) ? `=${name}` : encodeURIComponent(name);
+
+/** The API path of a Job, or of what follows it there, such as `retry`. */
+export const jobPath = ({ namespace, id }: JobLink, end?: string): string =>
+  withQuery(`jobs/${segmentOf(id)}${end === undefined ? "" : `/${end}`}`, { namespace });
