@@ -50,6 +50,16 @@ const SCHEDULES: Operations = {
     },
     response: list(ref("PageSchedule")),
   },
+  "GET /api/schedules/{name}": {
+    does: "Returns a schedule, even a removed one, with what waits for a run or passed in a pause",
+    query: { namespace, scheduleKey },
+    response: ref("SchedulePage"),
+  },
+  "GET /api/schedules/{name}/history": {
+    does: "Lists a page of outcomes, newest first, with the causes of gaps and what can be backfilled",
+    query: { namespace, scheduleKey, until: instant, cursor: text, limit },
+    response: ref("History"),
+  },
   "GET /api/schedules/{name}/why": {
     does: "Explains the outcome of an occurrence, or what the schedule would do now",
     query: { namespace, scheduleKey, at: instant },

@@ -29,11 +29,13 @@ import type {
   Attention,
   ContainerStrip,
   FailureGroups,
+  History,
   JobList,
   JobPage,
   JobRow,
   JobTotals,
   RunRow,
+  SchedulePage,
   Strips,
 } from "@mesh/views";
 
@@ -78,5 +80,7 @@ export interface DashboardResponses {
   /** What became of an occurrence, or of several in a row that were passed over. */
   readonly PageRun: PageRun & Pick<RunRow, "why">;
   readonly PageSchedule: PageSchedule;
+  readonly SchedulePage: SchedulePage;
+  readonly History: History;
   readonly Strips: Strips;
 }

@@ -8,6 +8,7 @@ import { outageContract, outageVolumeContract } from "../test/contracts/outage.t
 import { overdueContract } from "../test/contracts/overdue.ts";
 import { overviewContract, overviewVolumeContract } from "../test/contracts/overview.ts";
 import { queueFilterContract } from "../test/contracts/queue-filters.ts";
+import { schedulePageContract } from "../test/contracts/schedule-page.ts";
 import { postgresStore } from "../test/support/internal-stores.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
@@ -23,6 +24,7 @@ for (const contract of [
   noWorkerContract,
   outageContract,
   outageVolumeContract,
+  schedulePageContract,
 ]) {
   contract("PostgreSQL", (now) => {
     const { newPool, schema } = postgresFixture();

@@ -34,6 +34,7 @@ export function describeAttention(item: Attention, formats: Formats): AttentionT
   const several = count === 1 ? "" : `${total} times; the newest Job failed `;
   const failures = failedAt && `${several}at ${latestTime(Date.parse(failedAt))}`;
   const jobs = `${item.countIsExact ? "" : "at least "}${count} Jobs`;
+  const behind = `is ${total} occurrences behind`;
   const summaries = {
     failed: `failed ${failures ?? span}${attempts > 1 ? `, after ${attempts} attempts` : ""}`,
     missed: `did not run ${span}`,
@@ -43,7 +44,8 @@ export function describeAttention(item: Attention, formats: Formats): AttentionT
       ? `has no worker for ${count === 1 ? "1 Job," : `${jobs}, the oldest`} due since ${since}`
       : `have no worker, the oldest due since ${since}`,
     problem: "cannot be evaluated",
-    blocked: `has been blocked since ${time(firstAt)}`,
+    blocked: `has been blocked since ${time(firstAt)}${count > 1 ? `, and ${behind}` : ""}`,
+    behind: `${behind}, the oldest due at ${since}`,
     overdue: `has been overdue since ${since}`,
     unreachable: `is unreachable, last seen ${since}`,
     lost: `is lost, last seen ${since}`,

@@ -53,3 +53,10 @@ export type {
   Strips,
   WaitRow,
 } from "./responses.ts";
+export type {
+  History,
+  HistoryRow,
+  Occurrences,
+  RunCause,
+  SchedulePage,
+} from "./schedule-page.ts";

@@ -86,6 +86,8 @@ export interface Mark {
   readonly countIsExact?: boolean | undefined;
   /** Narrows `expire`: no scheduler has decided these occurrences, so they may still run. */
   readonly isOverdue?: boolean | undefined;
+  /** Each of these occurrences without a run has been backfilled since. */
+  readonly isFilled?: boolean | undefined;
   /** Why there was no run, in words. */
   readonly why?: string | undefined;
   /** Only if the mark stands for a single run: its Job, and when that began and ended. */
@@ -106,6 +108,7 @@ export type Attention = {
   /** Narrows `kind`, which gains no values because released clients depend on them. */
   readonly condition?:
     | "blocked"
+    | "behind"
     | "overdue"
     | "unreachable"
     | "lost"

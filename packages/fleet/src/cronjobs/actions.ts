@@ -61,8 +61,8 @@ export function callsOf(fleet: Fleet): DashboardOptions["calls"] {
       await suspendCronJob(fleet, namespaceOf(options), targetOf(name, options));
     },
     async resume(name, { catchUp, ...options } = {}) {
-      await resumeCronJob(fleet, namespaceOf(options), targetOf(name, options), { catchUp });
-      return undefined;
+      const target = targetOf(name, options);
+      return (await resumeCronJob(fleet, namespaceOf(options), target, { catchUp })).passedOver;
     },
     async remove(name, options) {
       await deleteCronJob(fleet, namespaceOf(options), targetOf(name, options));

@@ -11,8 +11,12 @@ import { attentionOf, stripsOf } from "../inspect/attention.ts";
 import { clearCache } from "../inspect/cache.ts";
 import { isoText, jobPage, type Naming, withHoldups } from "../inspect/job-page.ts";
 import { jobRows } from "../inspect/list.ts";
+import { readHistory } from "../inspect/schedule-history.ts";
+import { readSchedulePage } from "../inspect/schedule-page.ts";
 import { loadMissedSpecs, type RunView, reasonText, runView } from "../inspect/views.ts";
 import { rangeError, typeError } from "../model/errors.ts";
+import type { ScheduleKey } from "../model/records.ts";
+import { identityOf } from "../model/schedule.ts";
 import { findUnserved } from "../monitor/unserved.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Trouble } from "../stores/listing.ts";
@@ -80,6 +84,7 @@ const NAMESPACE = ["namespace"];
 const SCHEDULE = ["namespace", "scheduleKey"];
 const SPAN = [...SCHEDULE, "from", "to", "only"];
 const RESUME = [...SCHEDULE, "catchUp"];
+const HISTORY = [...SCHEDULE, "until", "cursor", "limit"];
 const JOB_FILTER = ["namespace", "only", "since", "limit"];
 const RUN_FILTER = [...JOB_FILTER, "schedule", "scheduleKey", "outcome", "until"];
 
@@ -89,6 +94,16 @@ export const ROUTES: readonly Route[] = [
   get(/^schedules$/, [...SCHEDULE, "name", "after", "limit"], ({ calls }, _, query) =>
     calls.schedules({ ...query, ...limitOf(query) }),
   ),
+  get(/^schedules\/([^/]+)$/, SCHEDULE, async ({ ready }, name, query) =>
+    readSchedulePage(await ready(), scheduleOf(name, query)),
+  ),
+  get(/^schedules\/([^/]+)\/history$/, HISTORY, async ({ ready }, name, query) => {
+    const runtime = await ready();
+    const until = optionalInstantOf(query.until, "until", runtime.store.now());
+    const page = { until, cursor: query.cursor, ...limitOf(query) };
+    const { items, cursor } = await readHistory(runtime, scheduleOf(name, query), page);
+    return { items: await withHoldups(runtime.store, items), cursor };
+  }),
   get(/^schedules\/([^/]+)\/why$/, [...SCHEDULE, "at"], async ({ calls }, name, query) => ({
     why: await calls.why(name, query),
   })),
@@ -151,6 +166,9 @@ export const ROUTES: readonly Route[] = [
     cancelled: await calls.cancel(id, query),
   })),
 ];
+
+const scheduleOf = (name: string, query: Query): ScheduleKey =>
+  identityOf(namespaceOf(query), name, query.key);
 
 const MAX_LIMIT = 1000;
 

@@ -2,7 +2,7 @@ import type { Instant } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
 import type { Attention, Mark, Strips } from "@mesh/views";
 import { RECHECK_MS } from "../jobs/blocked-runs.ts";
-import { groupBy } from "../model/collections.ts";
+import { groupBy, sumOf } from "../model/collections.ts";
 import { lastErrorOf, withoutKey } from "../model/error-pattern.ts";
 import { storedState } from "../model/job-state.ts";
 import { leaseExpiredAt } from "../model/phase.ts";
@@ -28,6 +28,7 @@ import { caughtUpTest, mergedTest } from "./merged-occurrences.ts";
 import { type Failure, type FailureGroup, findOpenFailures } from "./open-failures.ts";
 import { OVERDUE_REASON, overdueMarks, overdueOf } from "./overdue.ts";
 import { findRefusedJobs } from "./refused-jobs.ts";
+import { awaitedRunOf, findBacklogs, occurrencesOf } from "./schedule-page.ts";
 import { loadMissedSpecs, specOf, summaryOf, whyNotRun } from "./views.ts";
 import { asWoken } from "./woken.ts";
 
@@ -125,8 +126,12 @@ async function findOverdue(runtime: Runtime): Promise<readonly Attention[]> {
   }));
 }
 
-/** The schedules whose runs or occurrences wait for a run that takes too long. */
-async function findBlocked({ store, zones }: Runtime): Promise<readonly Attention[]> {
+/** From this many waiting occurrences, a schedule needs attention even if no run takes too long. */
+const MIN_BEHIND = 5;
+
+/** The schedules that wait for a run that takes too long, or have fallen behind. */
+async function findBlocked(runtime: Runtime): Promise<readonly Attention[]> {
+  const { store, zones } = runtime;
   const now = store.now();
   const schedules = await store.listSchedules({ waitingUntil: now + RECHECK_MS, limit: SHOWN });
   const keys = schedules.flatMap(runKeysOf);
@@ -134,22 +139,23 @@ async function findBlocked({ store, zones }: Runtime): Promise<readonly Attentio
     keys.length === 0 ? [] : await store.loadJobs(keys),
     (run) => run.scheduleUid ?? "",
   );
-  return schedules.flatMap((schedule) => {
+  const backlogs = await findBacklogs(runtime, schedules);
+  return schedules.flatMap((schedule): Attention | readonly Attention[] => {
+    const names = namesOf(schedule, schedules.length >= SHOWN);
+    const item = { kind: "problem", namespace: schedule.namespace, ...names, work: "" } as const;
     const overrun = blockingOverrun(schedule, runs.get(schedule.uid) ?? [], zones);
-    if (overrun === undefined || overrun.at > now) return [];
-    return {
-      kind: "problem",
-      condition: "blocked",
-      namespace: schedule.namespace,
-      ...namesOf(schedule, schedules.length >= SHOWN),
-      work: "",
-      jobId: overrun.runId,
-      firstAt: isoText(overrun.at),
-      lastAt: isoText(overrun.at),
-      count: 1,
-      countIsExact: true,
-      message: describeOverrun(overrun),
-    } as const;
+    const backlog = backlogs.get(schedule.uid);
+    if (overrun !== undefined && overrun.at <= now) {
+      const at = isoText(overrun.at);
+      const { count = 1, countIsExact = true } = backlog ?? {};
+      const when = { firstAt: at, lastAt: at, count, countIsExact };
+      const message = describeOverrun(overrun);
+      return { ...item, condition: "blocked", jobId: overrun.runId, ...when, message };
+    }
+    if (backlog === undefined || backlog.count < MIN_BEHIND) return [];
+    const jobId = awaitedRunOf(schedule);
+    const message = "they start one at a time, each when the run before it has ended";
+    return { ...item, condition: "behind", jobId, ...occurrencesOf(backlog), message };
   });
 }
 
@@ -277,6 +283,15 @@ function countWithin(runs: readonly ListedRun[], instants: Iterable<Instant>): n
   return count;
 }
 
+/** The backfills that are known to lie within a gap. Each occurrence has at most one. */
+const countBackfills = (
+  marks: readonly RunCount[] = [],
+  gap: Pick<RunCount, "firstAt" | "lastAt">,
+): number =>
+  sumOf(marks, ({ isBackfill, firstAt, lastAt, count }) =>
+    isBackfill && gap.firstAt <= firstAt && lastAt <= gap.lastAt ? count : 0,
+  );
+
 /** A schedule with more marks than this has no room to show how long its runs took. */
 const DRAWN = 60;
 
@@ -315,13 +330,21 @@ async function findStrips(
   );
   const jobs = keys.length === 0 ? [] : await store.loadJobs(keys);
   const known = byKeyText(await asWoken(store, jobs));
+  const wanted = new Set(keys.map(keyText));
   const specs = await loadMissedSpecs(runtime, [...counts.values()].flat());
   const markOf = ({ namespace, jobId, count, ...mark }: RunCount): Mark => {
     const { outcome, status, reason, firstAt, lastAt } = mark;
     const kind = outcome === "create" ? ((status ?? "succeeded") as JobStatus) : outcome;
     const spec = specs.get(mark.scheduleUid);
-    const why = outcome === "create" ? {} : { why: whyNotRun({ row: { jobId, reason } }, spec) };
+    const why =
+      outcome === "create"
+        ? {}
+        : {
+            why: whyNotRun({ row: { jobId, reason } }, spec),
+            isFilled: countBackfills(counts.get(mark.scheduleUid), mark) >= count || undefined,
+          };
     const job = known.get(keyText({ namespace, id: jobId ?? "" }));
+    const isDeleted = !job && wanted.has(keyText({ namespace, id: jobId ?? "" }));
     const summary = job && summaryOf(job);
     const { startedAt, endedAt } = summary
       ? { ...summary, startedAt: summary.firstStartedAt }
@@ -334,7 +357,7 @@ async function findStrips(
       count,
       ...why,
       ...times,
-      ...(jobId === undefined || count > 1 ? {} : { jobId }),
+      ...(jobId === undefined || count > 1 || isDeleted ? {} : { jobId }),
       waitingSince: job && waitingSince(job, store.now()),
       leaseExpiredAt: job && leaseExpiredAt(job, store.now()),
     };

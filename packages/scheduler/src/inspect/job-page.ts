@@ -233,7 +233,7 @@ function whyItEnded(state: WorkState): readonly string[] {
 }
 
 /** Takes ids, or `namespace/id` for another namespace. An id may contain slashes, too. */
-async function linksTo(
+export async function linksTo(
   store: InternalStore,
   namespace: string,
   names: readonly string[] = [],

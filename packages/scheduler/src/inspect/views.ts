@@ -156,9 +156,12 @@ export async function loadMissedSpecs(
 }
 
 /** The spec in a schedule's stored state, if that is readable. */
-export function specOf(state: string): ScheduleState["spec"] | undefined {
+export const specOf = (state: string): ScheduleState["spec"] | undefined =>
+  readableState(state)?.spec;
+
+export function readableState(state: string): ScheduleState | undefined {
   try {
-    return parseScheduleState(JSON.parse(state)).spec;
+    return parseScheduleState(JSON.parse(state));
   } catch {
     // An unreadable schedule is a problem of its own.
     return undefined;

@@ -88,7 +88,8 @@ function rerun(runtime: Runtime, key: ScheduleKey, at: Instant, id: string): Pro
 export async function rerunJob(runtime: Runtime, key: JobKey): Promise<string> {
   const [record] = await runtime.store.loadJobs([key]);
   if (record !== undefined && record.scheduleUid === undefined) return repeatJob(runtime, record);
-  const { schedule, at } = await occurrenceOf(runtime, key, record);
+  const requested = record ? undefined : await findRequestedRun(runtime, key);
+  const { schedule, at } = requested ?? (await occurrenceOf(runtime, key, record));
   return rerun(runtime, schedule, at, randomId(8));
 }
 
@@ -111,6 +112,29 @@ export async function rerunRefusal(
 /** A rerun has no `after`, so it must not repeat a Job that its dependencies never let start. */
 const mayLackDependencies = (record: JobRecord): boolean =>
   factsOf(record).after !== undefined && startsOf(readJob(record)).count === 0;
+
+const ORIGINS: Readonly<Record<string, string>> = { t: "trigger", b: "backfill", r: "rerun" };
+
+/** Finds a deleted trigger, backfill or rerun in the ledger. Its id can be read in several ways. */
+async function findRequestedRun(
+  { store }: Runtime,
+  { namespace, id }: JobKey,
+): Promise<{ readonly schedule: ScheduleRecord; readonly at: Instant } | undefined> {
+  const stem = scheduleOfRun(id) ?? id;
+  for (const { index, 1: kind = "", 2: request } of stem.matchAll(/-(?=([tbr])(.{1,8})$)/g)) {
+    const [schedule] = await store.listSchedules({
+      namespace,
+      name: stem.slice(0, index),
+      limit: 1,
+    });
+    if (schedule === undefined) continue;
+    const origin = `${ORIGINS[kind]}:${request}`;
+    const runs = await store.listRuns({ scheduleUid: schedule.uid, origin, limit: MAX_RUNS });
+    const run = runs.find(({ row }) => row.jobId === id);
+    if (run !== undefined) return { schedule, at: run.row.lastAt };
+  }
+  return undefined;
+}
 
 /** The schedule and the instant of a run: of its record, or else of the occurrence in its id. */
 async function occurrenceOf(

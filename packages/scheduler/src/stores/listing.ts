@@ -66,6 +66,7 @@ export interface RunCount extends Pick<LedgerRecord, "outcome" | "firstAt" | "la
   readonly scheduleUid: string;
   readonly namespace: string;
   readonly reason: string;
+  readonly isBackfill: boolean;
   /** The status of the counted runs. Absent if the occurrences created none. */
   readonly status?: string | undefined;
   /**

@@ -148,6 +148,7 @@ export function listStatements({ table, rows, outcomeHold }: SqlDialect) {
     countRuns: `select l.schedule_uid as "scheduleUid", s.namespace, l.outcome, l.reason,
         coalesce(j.status, l.final_status) as status,
         cast((l.last_at - $2) / $4 as bigint) as bucket,
+        l.origin like 'backfill:%' as "isBackfill",
         min(l.first_at) as "firstAt",
         max(l.last_at) as "lastAt",
         cast(sum(l.count) as int) as "count",
@@ -158,7 +159,7 @@ export function listStatements({ table, rows, outcomeHold }: SqlDialect) {
       join ${table("schedules")} s on s.uid = i."uid"
       join ${table("ledger")} l on l.schedule_uid = s.uid and l.last_at >= $2 and l.last_at < $3
       left join ${table("jobs")} j on j.namespace = s.namespace and j.id = l.job_id
-      group by 1, 2, 3, 4, 5, 6
+      group by 1, 2, 3, 4, 5, 6, 7
       order by "lastAt"`,
 
     listEvidence: `select evidence
@@ -271,7 +272,7 @@ function runCountOf(row: Row): RunCount {
   for (const field in row) {
     if (field !== "bucket" && row[field] !== null) count[field] = row[field];
   }
-  return count as unknown as RunCount;
+  return { ...count, isBackfill: Boolean(row.isBackfill) } as RunCount;
 }
 
 /** A `where` clause of `always` and of each condition in `more` whose values are all defined. */

@@ -1,0 +1,49 @@
+// The responses behind a schedule's page.
+
+import type { At, JobLink, RunRow, ScheduleRow } from "./responses.ts";
+
+/** Consecutive occurrences of a schedule. */
+export interface Occurrences {
+  readonly firstAt: At;
+  readonly lastAt: At;
+  readonly count: number;
+  /** False if there are more than `count`. */
+  readonly countIsExact: boolean;
+}
+
+/** `GET schedules/NAME`. A removed schedule is found for as long as its history is kept. */
+export interface SchedulePage extends ScheduleRow {
+  readonly removedAt?: At | undefined;
+  readonly suspendedAt?: At | undefined;
+  /** What has come due during the present suspension. */
+  readonly passed?: Occurrences | undefined;
+  /** The occurrences from the oldest one that waits for a run. */
+  readonly behind?: Occurrences | undefined;
+  /** The run that must end before the next one starts. */
+  readonly waitsFor?: JobLink | undefined;
+}
+
+/** `GET schedules/NAME/history`: the ledger, the newest occurrences first. */
+export interface History {
+  readonly items: readonly HistoryRow[];
+  /** Absent on the last page. */
+  readonly cursor?: string | undefined;
+}
+
+export interface HistoryRow extends RunRow {
+  /** The Job of this run is no longer stored. */
+  readonly isDeleted?: boolean | undefined;
+  /** The runs because of which this did not run, or does not run yet. */
+  readonly causes?: readonly RunCause[] | undefined;
+  /** How many occurrences of this gap have been given a run since. */
+  readonly filled?: number | undefined;
+  /** The oldest occurrences of this gap that one backfill can run. */
+  readonly fillable?: Occurrences | undefined;
+}
+
+export interface RunCause extends JobLink {
+  /** The run was `active` at the time, ran `instead`, or has the `turn` now. */
+  readonly relation: "active" | "instead" | "turn";
+  /** Its occurrence, by which the history finds it once its Job is deleted. */
+  readonly at?: At | undefined;
+}
