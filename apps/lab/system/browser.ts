@@ -78,10 +78,10 @@ export async function doAction(
   for (const [label, text] of Object.entries(fields)) await dialog.getByLabel(label).fill(text);
   await dialog.getByRole("button").last().click();
   // An action on a selection sends one request for each Job.
-  const did = (await page.locator(".toasts p").textContent({ timeout: 90_000 })) ?? "";
+  const did = (await page.locator(".toasts p > span").textContent({ timeout: 90_000 })) ?? "";
   await dialog.waitFor({ state: "hidden" });
   await page.getByRole("button", { name: "Close" }).click();
-  return { will, did: did.replace(/\s*Close$/, "") };
+  return { will, did };
 }
 
 /** The accessibility violations that axe finds on the current page. */

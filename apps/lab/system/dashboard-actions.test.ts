@@ -140,7 +140,7 @@ inChromium("what can be done from the dashboard", () => {
     const { will, did } = await doAction(page, "Delete");
     expect(will).toMatch(/^Waiting runs are cancelled\./);
     expect(did).toBe("digest is deleted.");
-    await waitForText(page, "There is no schedule digest.");
+    await waitForText(page, "This schedule was deleted at");
     const left = await service.scheduler.schedules();
     expect(left.map(({ name }) => name)).not.toContain("digest");
   });

@@ -6,6 +6,7 @@ import "./styles/job-details.css";
 import { type About, describePause, type JobList, type Pause, type ScheduleRow } from "@mesh/views";
 import { render } from "preact";
 import { useEffect, useState } from "preact/hooks";
+import { AboutContext } from "./api/about.ts";
 import { follow, get, signIn, signInFromLink, useLink, useNow } from "./api/connection.ts";
 import { type Freshness, type Loaded, useData, useFreshness } from "./api/data.ts";
 import { to } from "./api/links.ts";
@@ -104,7 +105,9 @@ function App() {
           <h1 class="hidden">{current?.name ?? "Dashboard"}</h1>
         ) : null}
         {about?.pause === undefined ? null : <PauseBanner pause={about.pause} />}
-        {isOpen ? !isLanding && <View route={route} about={about} /> : <SignIn />}
+        <AboutContext.Provider value={about ?? {}}>
+          {isOpen ? !isLanding && <View route={route} about={about} /> : <SignIn />}
+        </AboutContext.Provider>
       </main>
       <Actions />
     </>
@@ -135,13 +138,9 @@ function View({ route, about }: { readonly route: Router; readonly about: About 
   }
   if (view === "" || view === "schedules") {
     return name === "" ? (
-      <SchedulesView
-        pause={about.pause}
-        hasQueue={hasQueue}
-        hasNodes={about.parts.includes("nodes")}
-      />
+      <SchedulesView params={params} onParams={replaceParams} about={about} />
     ) : (
-      <ScheduleView namespace={namespace} name={name} hasQueue={hasQueue} />
+      <ScheduleView key={route.path} route={route} hasQueue={hasQueue} />
     );
   }
   return <p class="card caution">There is no view at this address. Choose one above.</p>;

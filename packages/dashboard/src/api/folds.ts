@@ -20,7 +20,7 @@ export function foldAttention(items: readonly Attention[]): readonly AttentionFo
     const { kind, namespace, schedule, scheduleName, scheduleKey, work, error, message } = item;
     return JSON.stringify(
       scheduleKey === undefined
-        ? [kind, namespace, schedule, work, message]
+        ? [kind, item.condition, namespace, schedule, work, item.node, item.container]
         : [kind, namespace, scheduleName, error ?? message],
     );
   });
@@ -54,7 +54,7 @@ export function foldSchedules(
 export const foldUidOf = (row: { readonly namespace: string; readonly name: string }): string =>
   `keys of ${row.namespace}/${row.name}`;
 
-function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): Map<string, Some<T>> {
+export function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): Map<string, Some<T>> {
   const groups = new Map<string, [T, ...T[]]>();
   for (const item of items) {
     const key = keyOf(item);

@@ -10,7 +10,9 @@ export const to = {
   workers: "#/workers",
   workersOf: (work: string) => withQuery("#/workers", { work }),
   schedules: "#/schedules",
-  schedule: (namespace: string, name: string) => `#/schedules/${namespace}/${name}`,
+  /** With `until`, its history begins at that instant. */
+  schedule: (namespace: string, name: string, until?: string) =>
+    withQuery(`#/schedules/${namespace}/${name}`, { until }),
   jobs: "#/jobs",
   jobList: (filter: JobFilter) => withQuery("#/jobs", filter),
   job: (namespace: string, id: string) => `#/jobs/${namespace}/${encodeURIComponent(id)}`,

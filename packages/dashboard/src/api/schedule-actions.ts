@@ -1,131 +1,162 @@
-import type { Attention } from "@mesh/views";
-import { occurrenceText } from "../format/times.ts";
-import { countOf } from "../format/words.ts";
-import type { Action } from "./actions.ts";
+import { type Attention, formatCount, type Occurrences } from "@mesh/views";
+import { spanText } from "../format/times.ts";
+import { countOf, countOfOccurrences } from "../format/words.ts";
+import { type Action, type Control, listNames, type Outcome } from "./actions.ts";
 import { post, postStep, reloadAll } from "./connection.ts";
 import { created } from "./job-actions.ts";
 import { withQuery } from "./job-filter.ts";
-import { idOf, labelOf, type Named } from "./schedule-names.ts";
+import { to } from "./links.ts";
+import { idOf, labelOf, type Named, scheduleOf } from "./schedule-names.ts";
 
 // The actions on schedules.
 
-const schedulePath = (row: Named, verb: string): string => `schedules/${idOf(row)}/${verb}`;
+type Query = Parameters<typeof withQuery>[1];
+
+const pathOf = (row: Named, verb: string, query?: Query): string =>
+  withQuery(`schedules/${idOf(row)}/${verb}`, { namespace: row.namespace, ...query });
 
 export const runNow = (row: Named): Action => ({
   name: "Run now",
   will: `Starts a run of ${labelOf(row)} now, or in its turn if its runs may not overlap.`,
   async run() {
-    const path = withQuery(schedulePath(row, "trigger"), { namespace: row.namespace });
-    const { jobId } = await post<{ jobId: string }>(path);
+    const { jobId } = await post<{ jobId: string }>(pathOf(row, "trigger"));
     return created({ namespace: row.namespace, id: jobId });
   },
+});
+
+const subjectOf = (rows: readonly Named[], count = rows.length): string =>
+  rows.length === 1 ? labelOf(rows[0] as Named) : countOf(count, "schedule");
+
+/** The dialog of an action on several schedules names them, and shows its progress. */
+const scopeOf = (rows: readonly Named[]): Pick<Action, "scope" | "total"> =>
+  rows.length === 1
+    ? {}
+    : { scope: [["Schedules", listNames(rows.map(labelOf))]], total: rows.length };
+
+/** How many requests are under way at a time. */
+const AT_ONCE = 4;
+
+/** Sends a request for each item until one fails or the user stops. Returns the responses. */
+async function forEach<Item, Result>(
+  items: readonly Item[],
+  pathFor: (item: Item) => string,
+  { signal, onProgress }: Control,
+): Promise<readonly Result[]> {
+  const left = items.toReversed();
+  const results: Result[] = [];
+  let failure: Error | undefined;
+  const sendAll = async (): Promise<void> => {
+    while (left.length > 0 && failure === undefined && !signal.aborted) {
+      await postStep<Result>(pathFor(left.pop() as Item)).then(
+        (result) => onProgress(results.push(result)),
+        (error: Error) => {
+          failure ??= error;
+        },
+      );
+    }
+  };
+  await Promise.all(Array.from({ length: AT_ONCE }, sendAll));
+  reloadAll();
+  if (failure === undefined) return results;
+  if (items.length === 1) throw failure;
+  const done = `${formatCount(results.length)} of ${countOf(items.length, "schedule")}`;
+  throw new Error(`${failure.message.replace(/\.$/, "")}. It was done for ${done}.`);
+}
+
+/** Links the result for a single schedule to its history, up to `until`. */
+function withHistory(text: string, rows: readonly Named[], until?: string): Outcome {
+  const [row] = rows;
+  if (row === undefined || rows.length > 1) return text;
+  return {
+    text,
+    link: { label: "View history", href: to.schedule(row.namespace, idOf(row), until) },
+  };
+}
+
+export const suspend = (rows: readonly Named[]): Action => ({
+  name: `Pause ${subjectOf(rows)}`,
+  will: "No runs are scheduled until it is resumed. Active runs continue.",
+  ...scopeOf(rows),
+  async run(_, control) {
+    const { length } = await forEach(rows, (row) => pathOf(row, "suspend"), control);
+    return `${subjectOf(rows, length)} paused.`;
+  },
+});
+
+/** `passed` is what has come due during the pause, if that is known. */
+export const resume = (rows: readonly Named[], passed?: Occurrences): Action => ({
+  name: `Resume ${subjectOf(rows)}`,
+  will:
+    "Scheduling continues with the next occurrence. " +
+    `${passed ? `The ${countOfOccurrences(passed)} ${spanText(passed)}` : "Those during the pause"} ` +
+    "will be skipped unless you catch up, and can be backfilled later.",
+  ...scopeOf(rows),
+  fields: [{ name: "catchUp", label: "Catch up, as after an outage", type: "checkbox" }],
+  async run({ catchUp }, control) {
+    type Resumed = { readonly passedOver?: Pick<Occurrences, "count" | "countIsExact"> };
+    const pathFor = (row: Named): string => pathOf(row, "resume", { catchUp });
+    const results = await forEach<Named, Resumed>(rows, pathFor, control);
+    const gaps = results.flatMap(({ passedOver }) => passedOver ?? []);
+    const text = `${subjectOf(rows, results.length)} resumed${catchUp ? " with catch-up" : ""}.`;
+    if (gaps.length === 0) return text;
+    const skipped = { count: sum(gaps), countIsExact: gaps.every((gap) => gap.countIsExact) };
+    return withHistory(`${text} Skipped ${countOfOccurrences(skipped)}.`, rows);
+  },
+});
+
+const sum = (items: readonly { readonly count: number }[]): number =>
+  items.reduce((total, { count }) => total + count, 0);
+
+/** Occurrences of a schedule that have no run. */
+interface Gap extends Occurrences {
+  readonly schedule: Named;
+  /** Leaves out what a policy or a pause has skipped in between. */
+  readonly only?: "missed" | undefined;
+}
+
+export const missedGapOf = (item: Attention): Gap => ({
+  ...item,
+  schedule: scheduleOf(item),
+  only: "missed",
 });
 
 /** The server refuses a backfill of more runs than this. */
 const MAX_BACKFILL = 1_000;
 
-export const canBackfill = ({ count }: Attention): boolean => count <= MAX_BACKFILL;
-
-export const TOO_MANY_MISSED =
-  "These are too many for one backfill: call backfill for shorter ranges.";
-
-/** Only occurrences that have no run: doing it twice starts nothing twice. */
-export function runMissed(item: Attention): Action {
-  const { firstAt, lastAt, count } = item;
-  const span =
-    firstAt === lastAt
-      ? `of ${occurrenceText(firstAt)}`
-      : `from ${occurrenceText(firstAt)} to ${occurrenceText(lastAt)}`;
-  const many = count === 1 ? "a run for the occurrence" : "a run for each occurrence";
-  return {
-    name: count === 1 ? "Backfill missed run" : "Backfill missed runs",
-    will: `Starts ${many} ${span} that has none: ${count} in all.`,
-    async run() {
-      const { jobIds, leftOut } = await backfill(item).finally(reloadAll);
-      if (jobIds.length === 0 && !leftOut) return "All of them have a run already.";
-      const created = jobIds.length === 1 ? jobIds[0] : `${jobIds.length} runs`;
-      return `${created} created.${leftOutText(leftOut?.count)}`;
-    },
-  };
-}
-
-/** `runMissed` for the schedules of one name, one after the other. */
-export const runAllMissed = (items: readonly Attention[]): Action => ({
-  name: `Backfill ${countOf(items.length, "schedule")}`,
-  will: "Starts a run for each missed occurrence of these schedules that has none.",
-  total: items.length,
-  async run(_, { signal, onProgress }) {
-    let runs = 0;
-    let unknown = 0;
-    const result = (): string => `${countOf(runs, "run")} created.${leftOutText(unknown)}`;
-    try {
-      for (const [i, item] of items.entries()) {
-        if (signal.aborted) return `Stopped: ${result()}`;
-        const { jobIds, leftOut } = await backfill(item);
-        runs += jobIds.length;
-        unknown += leftOut?.count ?? 0;
-        onProgress(i + 1);
-      }
-    } finally {
-      reloadAll();
-    }
-    return result();
-  },
-});
-
-const leftOutText = (count = 0): string =>
-  count === 0 ? "" : ` Left out: ${countOf(count, "occurrence")} that may have run.`;
+export const canBackfill = ({ count, countIsExact }: Occurrences): boolean =>
+  countIsExact && count <= MAX_BACKFILL;
 
 interface Backfilled {
   readonly jobIds: readonly string[];
   readonly leftOut?: { readonly count: number };
 }
 
-function backfill(item: Attention): Promise<Backfilled> {
-  const { namespace, schedule = "", firstAt, lastAt } = item;
-  const path = schedulePath({ namespace, name: schedule }, "backfill");
-  const query = { namespace, from: firstAt, to: lastAt, only: "missed" };
-  return postStep<Backfilled>(withQuery(path, query));
-}
-
-const many = (schedules: readonly Named[]): string =>
-  schedules.length === 1 ? labelOf(schedules[0] as Named) : `${schedules.length} schedules`;
-
-/** How many requests are under way at a time. */
-const AT_ONCE = 8;
-
-/** Rejects with the first refusal; requests for the other schedules may go on. */
-async function forEach(
-  schedules: readonly Named[],
-  verb: string,
-  query: Readonly<Record<string, string>> = {},
-): Promise<void> {
-  const left = [...schedules];
-  const next = async (): Promise<void> => {
-    for (let one = left.pop(); one !== undefined; one = left.pop()) {
-      await postStep(withQuery(schedulePath(one, verb), { namespace: one.namespace, ...query }));
-    }
+/** Only occurrences that have no run: doing it twice starts nothing twice. */
+export function backfill(gaps: readonly Gap[]): Action {
+  const rows = gaps.map(({ schedule }) => schedule);
+  const [gap] = gaps.length === 1 ? gaps : [];
+  const which = gap ? `occurrence ${spanText(gap)}` : "missed occurrence";
+  return {
+    name: `Backfill ${subjectOf(rows)}`,
+    will: `Starts a run for each ${which} that has none: ${formatCount(sum(gaps))} in all.`,
+    ...scopeOf(rows),
+    async run(_, control) {
+      const pathFor = ({ schedule, firstAt, lastAt, only }: Gap): string =>
+        pathOf(schedule, "backfill", { from: firstAt, to: lastAt, only });
+      const results = await forEach<Gap, Backfilled>(gaps, pathFor, control);
+      const ids = results.flatMap(({ jobIds }) => jobIds);
+      const unknown = sum(results.flatMap(({ leftOut }) => leftOut ?? []));
+      if (gap && unknown === 0 && ids.length <= 1) {
+        const [id] = ids;
+        const { namespace } = gap.schedule;
+        return id === undefined ? "All of them have a run already." : created({ namespace, id });
+      }
+      const note =
+        unknown > 0 ? ` Left out: ${countOf(unknown, "occurrence")} that may have run.` : "";
+      return withHistory(`${countOf(ids.length, "run")} created.${note}`, rows, gap?.lastAt);
+    },
   };
-  await Promise.all(Array.from({ length: AT_ONCE }, next)).finally(reloadAll);
 }
-
-export const suspend = (schedules: readonly Named[]): Action => ({
-  name: `Pause ${many(schedules)}`,
-  will: "No runs are scheduled until it is resumed. Active runs continue.",
-  async run() {
-    await forEach(schedules, "suspend");
-    return `${many(schedules)} paused.`;
-  },
-});
-
-export const resume = (schedules: readonly Named[]): Action => ({
-  name: `Resume ${many(schedules)}`,
-  will: "Scheduling continues with the next occurrence. Those during the pause are skipped.",
-  async run() {
-    await forEach(schedules, "resume");
-    return `${many(schedules)} resumed.`;
-  },
-});
 
 /** Also for schedules that are made meanwhile, which a pause of each would miss. */
 export const suspendAll: Action = {
@@ -161,7 +192,7 @@ export const remove = (row: Named): Action => ({
   will: "Waiting runs are cancelled. Started runs continue, and the history is kept.",
   isDanger: true,
   async run() {
-    await post(withQuery(schedulePath(row, "remove"), { namespace: row.namespace }));
+    await post(pathOf(row, "remove"));
     return `${labelOf(row)} is deleted.`;
   },
 });

@@ -1,12 +1,22 @@
-import type { ScheduleRow } from "@mesh/views";
+import type { Attention, ScheduleRow } from "@mesh/views";
+import { inNamespace } from "../format/words.ts";
 
 export type Named = Pick<ScheduleRow, "namespace" | "name" | "key" | "id">;
 
 /** What identifies a schedule in links and routes. It needs no URL encoding. */
 export const idOf = ({ id, name }: Named): string => id ?? name;
 
-export const labelOf = ({ name, key }: Named): string =>
+/** A schedule's name and key, without its namespace. */
+export const nameOf = ({ name, key }: Named): string =>
   key === undefined ? name : `${name} (${key})`;
+
+export const labelOf = (row: Named): string => inNamespace(row.namespace, nameOf(row));
+
+/** The schedule that an item of "Needs attention" is about. */
+export function scheduleOf(item: Attention): Named {
+  const { namespace, schedule: id = "", scheduleName: name = id, scheduleKey: key } = item;
+  return { namespace, id, name, key };
+}
 
 export const compareNames = new Intl.Collator("en", { numeric: true }).compare;
 

@@ -1,31 +1,32 @@
 import { type Attention, describeAttention, formatCount, summarizeError } from "@mesh/views";
 import { useMemo, useState } from "preact/hooks";
+import { IF_WORKER_RUNS, useHasNoWorker, usePausedUntil } from "../api/about.ts";
 import { changeSelected } from "../api/bulk-actions.ts";
 import type { ListedSchedule } from "../api/containers.ts";
 import { type AttentionFold, foldAttention } from "../api/folds.ts";
 import { cancel, retry, runAgain } from "../api/job-actions.ts";
 import { to } from "../api/links.ts";
-import { canBackfill, runAllMissed, runMissed, TOO_MANY_MISSED } from "../api/schedule-actions.ts";
-import { compareNames, idOf, labelOf } from "../api/schedule-names.ts";
-import { IF_WORKER_RUNS, useHasNoWorker } from "../api/workers.ts";
+import { backfill, canBackfill, missedGapOf } from "../api/schedule-actions.ts";
+import { compareNames, idOf, labelOf, nameOf, scheduleOf } from "../api/schedule-names.ts";
 import { needsSeconds, timingOf } from "../format/schedule-timing.ts";
 import { MINUTE, occurrenceTime } from "../format/times.ts";
 import { countOf, workName } from "../format/words.ts";
 import { WaitingJobs } from "./dependents.tsx";
-import { ActionButton, Empty } from "./kit.tsx";
+import { ActionButton, Empty, Name } from "./kit.tsx";
 import { IfRetriable } from "./refusals.tsx";
+import { useSteadyRows } from "./steady.ts";
 
 /** After a bad night the schedules should still be in sight. */
 const SHOWN = 5;
 
+/** The label of the link to an item's Job. */
 const LINKS: Partial<Record<NonNullable<Attention["condition" | "kind"]>, string>> = {
-  rateLimited: "Show Job",
-  waiting: "Queued Jobs",
+  waiting: "Oldest Job",
   problem: "Blocking run",
 };
 
 /** The conditions whose message Mesh has written. */
-const OWN_TEXTS: readonly Attention["condition"][] = ["overdue", "noWorker"];
+const OWN_TEXTS: readonly Attention["condition"][] = ["overdue", "noWorker", "behind"];
 
 /** How many members of a card are listed at first, and with each "Show more". */
 const MEMBERS = 10;
@@ -43,13 +44,14 @@ export function AttentionList({
   ...context
 }: Context & { readonly attention?: readonly Attention[] | undefined }) {
   const [isWhole, setWhole] = useState(false);
-  const folds = useMemo(() => foldAttention(attention), [attention]);
+  const latest = useMemo(() => foldAttention(attention), [attention]);
+  const { rows: folds, isBehind, listeners } = useSteadyRows(latest, ({ id }) => id);
   if (folds.length === 0) return null;
   const shown = isWhole ? folds : folds.slice(0, SHOWN);
   return (
     <section aria-label="Needs attention">
-      <h2>Needs attention</h2>
-      <div class="needs">
+      <h2>Needs attention{isBehind && " (updates paused)"}</h2>
+      <div class="needs" {...listeners}>
         {shown.map((fold) =>
           fold.members.length === 1 && fold.countIsExact ? (
             <AttentionCard key={fold.id} one={fold.members[0]} {...context} />
@@ -70,8 +72,9 @@ export function AttentionList({
 /** Stands in for an empty list. */
 export function AllClear(props: { readonly all: readonly ListedSchedule[]; readonly now: number }) {
   const { all, now } = props;
+  const pausedUntil = usePausedUntil();
   const times = all.flatMap((row) => {
-    const { next } = timingOf(row, now);
+    const { next } = timingOf(row, now, row.container ? 0 : pausedUntil);
     return next === undefined ? [] : [{ row, next }];
   });
   const [first] = times.sort((a, b) => a.next - b.next);
@@ -88,6 +91,7 @@ export function AllClear(props: { readonly all: readonly ListedSchedule[]; reado
 const FOLD_VERBS: Partial<Record<NonNullable<Attention["condition" | "kind"]>, string>> = {
   overdue: "is overdue",
   blocked: "is blocked",
+  behind: "is behind",
   failed: "failed",
   missed: "did not run",
   problem: "cannot be evaluated",
@@ -108,9 +112,10 @@ function FoldCard({ fold, ...context }: Context & { readonly fold: AttentionFold
   return (
     <article class={`card ${kind}`}>
       <div>
-        {namespace === "default" ? "" : <span class="quiet">{namespace}/</span>}
-        <strong>{scheduleName}</strong> {FOLD_VERBS[condition ?? kind] ?? FOLD_VERBS[kind]} for{" "}
-        {keys}
+        <Name namespace={namespace}>
+          <strong>{scheduleName}</strong>
+        </Name>{" "}
+        {FOLD_VERBS[condition ?? kind] ?? FOLD_VERBS[kind]} for {keys}
         {kind === "problem" ? since : `, last at ${time(lastAt)}`}
         <p class="quiet">
           <span class={kind === "failed" ? "code" : ""}>
@@ -132,7 +137,7 @@ function FoldCard({ fold, ...context }: Context & { readonly fold: AttentionFold
           </ActionButton>
         )}
         {kind === "missed" && members.some(canBackfill) && (
-          <ActionButton action={runAllMissed(members.filter(canBackfill))} />
+          <ActionButton action={backfill(members.filter(canBackfill).map(missedGapOf))} />
         )}
       </div>
       {isOpen && <Members members={members} {...context} />}
@@ -170,10 +175,9 @@ function Members({ members, ...context }: Context & Pick<AttentionFold, "members
 }
 
 function AttentionCard({ one, all, now, hasQueue }: Context & { readonly one: Attention }) {
-  const { kind, namespace, schedule, scheduleName: name, scheduleKey: key } = one;
+  const { kind, namespace, schedule } = one;
   const row = all?.find((each) => each.namespace === namespace && idOf(each) === schedule);
-  const labelled =
-    name === undefined ? one : { ...one, schedule: labelOf({ namespace, name, key }) };
+  const labelled = schedule === undefined ? one : { ...one, schedule: nameOf(scheduleOf(one)) };
   const hasSeconds = row
     ? needsSeconds(row.spec)
     : schedule !== undefined && kind !== "problem" && Date.parse(one.lastAt) % MINUTE !== 0;
@@ -194,7 +198,9 @@ function AttentionCard({ one, all, now, hasQueue }: Context & { readonly one: At
     <article class={`card ${kind}`}>
       <div>
         <a href={list ?? placeOf(one)}>
-          <strong>{subject}</strong>
+          <Name namespace={namespace}>
+            <strong>{subject}</strong>
+          </Name>
         </a>{" "}
         {summary}
         <p class="quiet">
@@ -231,7 +237,7 @@ function Remedies(props: {
     <div class="row">
       {jobId === undefined ? null : (
         <a class="button" href={to.job(namespace, jobId)}>
-          {LINKS[condition ?? kind] ?? LINKS[kind] ?? "History"}
+          {LINKS[condition ?? kind] ?? LINKS[kind] ?? "View Job"}
         </a>
       )}
       {kind === "failed" && jobId !== undefined && hasQueue && schedule === undefined ? (
@@ -260,16 +266,27 @@ function Remedies(props: {
           View workers
         </a>
       ) : null}
-      {kind === "missed" && canBackfill(one) && <ActionButton action={runMissed(one)} />}
-      {kind === "missed" && !canBackfill(one) && <p class="refusal quiet">{TOO_MANY_MISSED}</p>}
+      {kind === "missed" &&
+        (canBackfill(one) ? (
+          <ActionButton action={backfill([missedGapOf(one)])}>
+            Backfill missed {one.count === 1 ? "run" : "runs"}
+          </ActionButton>
+        ) : (
+          <a class="button" href={placeOf(one)}>
+            Backfill from its history
+          </a>
+        ))}
     </div>
   );
 }
 
 /** Where more is to be seen of it. */
-function placeOf({ namespace, schedule, jobId, condition, work }: Attention): string {
+function placeOf(item: Attention): string {
+  const { kind, namespace, schedule, jobId, condition, work, lastAt } = item;
   if (condition === "noWorker") return work === "" ? to.workers : to.handler(work);
-  if (schedule !== undefined) return to.schedule(namespace, schedule);
+  if (schedule !== undefined) {
+    return to.schedule(namespace, schedule, kind === "missed" ? lastAt : undefined);
+  }
   return jobId === undefined ? to.nodes : to.job(namespace, jobId);
 }
 

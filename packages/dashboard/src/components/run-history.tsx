@@ -1,29 +1,103 @@
-import { isTimeZone } from "@mesh/cron";
-import { formatDuration, type RunRow, type ScheduleRow, summarizeError } from "@mesh/views";
-import { useState } from "preact/hooks";
+import {
+  formatCount,
+  formatDuration,
+  type History,
+  type HistoryRow,
+  type RunCause,
+  type SchedulePage,
+  summarizeError,
+} from "@mesh/views";
+import { useEffect, useRef } from "preact/hooks";
+import { useData } from "../api/data.ts";
 import { retry, runAgain } from "../api/job-actions.ts";
+import { withQuery } from "../api/job-filter.ts";
 import { to } from "../api/links.ts";
+import { backfill } from "../api/schedule-actions.ts";
+import { idOf } from "../api/schedule-names.ts";
 import { describedZone, needsSeconds } from "../format/schedule-timing.ts";
-import { clock, lateness, occurrenceTime } from "../format/times.ts";
-import { stateOf } from "../format/words.ts";
-import { ActionButton, Status } from "./kit.tsx";
+import { inOtherZone, lateness, localInput, MINUTE, occurrenceTime } from "../format/times.ts";
+import { countOfOccurrences, stateOf } from "../format/words.ts";
+import type { Router } from "../views/route.ts";
+import { ActionButton, Empty, Loading, Status } from "./kit.tsx";
+import { useSteadyRows } from "./steady.ts";
 
-/** Of a schedule that runs each minute, nobody wants to read a hundred lines at once. */
-const SHOWN = 12;
+const PAGE_SIZE = 25;
 
 interface Context {
-  readonly spec: ScheduleRow["spec"];
+  readonly schedule: SchedulePage;
   readonly now: number;
   readonly hasQueue: boolean;
 }
 
-/** The latest occurrences of a schedule, and what became of each. */
-export function RunHistory({ runs, ...context }: Context & { readonly runs: readonly RunRow[] }) {
-  const [isWhole, setWhole] = useState(false);
-  if (runs.length === 0) return <p class="card quiet">Nothing yet.</p>;
-  const longest = Math.max(1, ...runs.map(took));
+/**
+ * What became of a schedule's occurrences, the newest first. The address holds `until`, where the
+ * list begins, and the `cursor` of each page after the first.
+ */
+export function RunHistory({ route, ...context }: Context & { readonly route: Router }) {
+  const { schedule } = context;
+  const until = route.params.get("until") ?? undefined;
+  const cursors = route.params.getAll("cursor");
+  const query = { namespace: schedule.namespace, until, cursor: cursors.at(-1), limit: PAGE_SIZE };
+  const path = withQuery(`schedules/${idOf(schedule)}/history`, query);
+  const { value: page } = useData<History>(path);
+  const section = useRef<HTMLElement>(null);
+  useEffect(() => {
+    if (page && until) section.current?.scrollIntoView({ block: "nearest" });
+  }, [page === undefined]);
+  const show = (until: string | undefined, trail: readonly string[] = []): void => {
+    const params = new URLSearchParams(until === undefined ? {} : { until });
+    for (const cursor of trail) params.append("cursor", cursor);
+    route.pushParams(params);
+  };
+  const pager = (label: string, isEnabled: boolean, onClick: () => void) => (
+    <button type="button" aria-disabled={!isEnabled} onClick={isEnabled ? onClick : undefined}>
+      {label}
+    </button>
+  );
+  const isNewest = until === undefined && cursors.length === 0;
   return (
-    <div class="scroll card runs">
+    <section class="history" aria-label="History" ref={section}>
+      <div class="row tools">
+        <h2>History</h2>
+        <label class="push">
+          <span class="quiet">Up to</span>{" "}
+          <input
+            type="datetime-local"
+            value={localInput(until)}
+            onChange={({ currentTarget: { value } }) =>
+              show(new Date(Date.parse(value) + MINUTE - 1).toJSON() ?? undefined)
+            }
+          />
+        </label>
+        {(!isNewest || page?.cursor) && (
+          <nav class="row" aria-label="Pages">
+            {pager("Newest", !isNewest, () => show(undefined))}
+            {pager("Newer", cursors.length > 0, () => show(until, cursors.slice(0, -1)))}
+            {pager("Older", page?.cursor !== undefined, () =>
+              show(until, [...cursors, page?.cursor ?? ""]),
+            )}
+          </nav>
+        )}
+      </div>
+      {page === undefined ? (
+        <Loading />
+      ) : page.items.length === 0 ? (
+        <Empty>{isNewest ? "Nothing yet." : "Nothing is kept from before then."}</Empty>
+      ) : (
+        <Table key={path} latest={page.items} {...context} />
+      )}
+    </section>
+  );
+}
+
+const keyOf = ({ origin, lastAt }: HistoryRow): string => `${origin} ${lastAt}`;
+
+function Table({ latest, ...context }: Context & { readonly latest: readonly HistoryRow[] }) {
+  const { rows, isBehind, listeners } = useSteadyRows(latest, keyOf);
+  const longest = Math.max(1, ...rows.map(took));
+  return (
+    <div class="scroll card runs" {...listeners}>
+      {isBehind && <span class="stale-note quiet">Updates paused</span>}
       <table>
         <thead>
           <tr>
@@ -33,41 +107,38 @@ export function RunHistory({ runs, ...context }: Context & { readonly runs: read
           </tr>
         </thead>
         <tbody>
-          {(isWhole ? runs : runs.slice(0, SHOWN)).map((run) => (
-            <Run key={`${run.origin}${run.lastAt}`} {...context} run={run} longest={longest} />
+          {rows.map((run) => (
+            <Run key={keyOf(run)} {...context} run={run} longest={longest} />
           ))}
         </tbody>
       </table>
-      {isWhole || runs.length <= SHOWN ? null : (
-        <button type="button" class="plain" onClick={() => setWhole(true)}>
-          Show {runs.length} occurrences
-        </button>
-      )}
     </div>
   );
 }
 
-const took = ({ startedAt, endedAt }: RunRow): number =>
+const took = ({ startedAt, endedAt }: HistoryRow): number =>
   startedAt && endedAt ? Date.parse(endedAt) - Date.parse(startedAt) : 0;
 
-function Run(props: Context & { readonly run: RunRow; readonly longest: number }) {
-  const { run, spec, longest, now, hasQueue } = props;
-  const { jobId, namespace, lastAt, outcome, count } = run;
-  const at = Date.parse(lastAt);
-  const zone = describedZone(spec);
-  const isElsewhere = zone !== undefined && isTimeZone(zone) && clock(at, zone) !== clock(at);
-  const state = stateOf(run.status ?? (outcome === "create" ? "pending" : outcome), run);
-  const status = <Status of={state} />;
+type RowProps = Context & { readonly run: HistoryRow };
+
+function Run(props: RowProps & { readonly longest: number }) {
+  const { run, schedule, longest, now, hasQueue } = props;
+  const { jobId, namespace, firstAt, lastAt, isDeleted, causes = [] } = run;
+  const { spec } = schedule;
+  const hasSeconds = needsSeconds(spec);
+  const time = (at: string): string => occurrenceTime(Date.parse(at), now, hasSeconds);
+  const status = <Status of={stateOfRow(run)} />;
   return (
     <tr>
       <td>
-        {count > 1 ? `${count} up to ` : ""}
         <time dateTime={lastAt} title={lastAt} class="numbers">
-          {occurrenceTime(at, now, needsSeconds(spec))}
-          {isElsewhere ? ` (${clock(at, zone)} in ${zone})` : ""}
+          {firstAt === lastAt ? "" : `${time(firstAt)} to `}
+          {time(lastAt)}
+          {inOtherZone(Date.parse(lastAt), describedZone(spec), hasSeconds)}
         </time>
+        {firstAt !== lastAt && <small class="quiet">{countOfOccurrences(run)}</small>}
       </td>
-      <td>{jobId === undefined ? status : <a href={to.job(namespace, jobId)}>{status}</a>}</td>
+      <td>{jobId && !isDeleted ? <a href={to.job(namespace, jobId)}>{status}</a> : status}</td>
       <td class="numbers">{lateness(run, spec.spreadSeconds)}</td>
       <td class="numbers">
         {took(run) === 0 ? null : (
@@ -77,19 +148,80 @@ function Run(props: Context & { readonly run: RunRow; readonly longest: number }
           </>
         )}
       </td>
-      <td class="why">{whyOf(run)}</td>
-      <td>
-        <RunAction run={run} hasQueue={hasQueue} />
+      <td class="why">
+        {run.outcome === "create" ? describeRun(run, hasQueue) : describeGap(run)}
+        {causes.map((cause) => (
+          <Cause key={cause.id} cause={cause} schedule={schedule} />
+        ))}
       </td>
+      <td>{schedule.removedAt === undefined && <RunAction {...props} />}</td>
     </tr>
   );
 }
 
-function RunAction({ run, hasQueue }: { readonly run: RunRow; readonly hasQueue: boolean }) {
-  const { namespace, jobId, status = "pending", attempts } = run;
-  if (jobId === undefined || status === "pending" || status === "running") return null;
-  // The ledger outlives a Job, whose attempts are then unknown and which cannot be retried.
-  if (hasQueue && status === "failed" && attempts !== undefined) {
+const isFilled = ({ filled = 0, count, fillable }: HistoryRow): boolean =>
+  filled >= count && fillable === undefined;
+
+function stateOfRow(run: HistoryRow): string {
+  if (run.outcome === "create") return stateOf(run.status ?? "pending", run);
+  return isFilled(run) ? "filled" : run.outcome;
+}
+
+function describeGap(gap: HistoryRow): string {
+  const { why, filled = 0 } = gap;
+  if (isFilled(gap)) return `did not run at first, because ${why}`;
+  return filled === 0 ? why : `${why}; ${formatCount(filled)} backfilled since`;
+}
+
+const ORIGINS: Readonly<Record<string, string>> = {
+  trigger: "triggered",
+  rerun: "rerun",
+  backfill: "backfill",
+};
+
+function describeRun(run: HistoryRow, hasQueue: boolean): string {
+  const { origin, status, message, exitCode = 0, attempts = 0 } = run;
+  const hasSucceeded = status === "succeeded";
+  // A handler's thrown error is stored as exit code 1, unless it names another.
+  const hasExitCode = !hasSucceeded && exitCode !== 0 && !(hasQueue && exitCode === 1);
+  const facts = [
+    ORIGINS[origin.split(":")[0] as string],
+    attempts > 1 && `${attempts} attempts`,
+    hasExitCode && `exit code ${exitCode}`,
+    message && summarizeError(message),
+    run.isDeleted && "its Job is no longer stored",
+  ];
+  return facts.filter(Boolean).join(", ");
+}
+
+const RELATIONS = { active: "Active then:", instead: "Ran instead:", turn: "Waits for" };
+
+/** Links to the run, or to its row once its Job is deleted. */
+function Cause(props: { readonly cause: RunCause; readonly schedule: SchedulePage }) {
+  const { relation, namespace, id, status, at } = props.cause;
+  const href = status
+    ? to.job(namespace, id)
+    : at && to.schedule(namespace, idOf(props.schedule), at);
+  return (
+    <p>
+      {RELATIONS[relation]} {href ? <a href={href}>{id}</a> : id}
+    </p>
+  );
+}
+
+function RunAction({ run, schedule, hasQueue }: RowProps) {
+  const { namespace, jobId, outcome, status = "pending", fillable, isDeleted } = run;
+  if (fillable !== undefined) {
+    const isWhole = fillable.count === run.count && run.countIsExact;
+    return (
+      <ActionButton kind="plain" action={backfill([{ ...fillable, schedule }])}>
+        Backfill{isWhole ? "" : ` ${formatCount(fillable.count)}`}
+      </ActionButton>
+    );
+  }
+  const isUnfinished = status === "pending" || status === "running";
+  if (outcome !== "create" || jobId === undefined || isUnfinished) return null;
+  if (hasQueue && status === "failed" && !isDeleted) {
     return <ActionButton kind="plain" action={retry({ namespace, id: jobId })} />;
   }
   return (
@@ -97,14 +229,4 @@ function RunAction({ run, hasQueue }: { readonly run: RunRow; readonly hasQueue:
       Run again
     </ActionButton>
   );
-}
-
-function whyOf(run: RunRow): string {
-  const { message, outcome, why, origin, attempts = 0 } = run;
-  if (message !== undefined) return summarizeError(message);
-  if (outcome !== "create") return why;
-  const how = { trigger: "triggered", rerun: "rerun", backfill: "backfilled" }[
-    origin.split(":")[0] as string
-  ];
-  return [how, attempts > 1 ? `${attempts} attempts` : undefined].filter(Boolean).join(", ");
 }

@@ -1,11 +1,11 @@
-import { formatCount, formatDuration, type Mark, type Strips } from "@mesh/views";
+import { type Attention, formatCount, formatDuration, type Mark, type Strips } from "@mesh/views";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { IF_WORKER_RUNS, useHasNoWorker, usePausedUntil } from "../api/about.ts";
 import type { ListedSchedule } from "../api/containers.ts";
 import { useData } from "../api/data.ts";
 import { foldSchedules, type ScheduleFold } from "../api/folds.ts";
 import { to } from "../api/links.ts";
-import { idOf, labelOf } from "../api/schedule-names.ts";
-import { IF_WORKER_RUNS, useHasNoWorker } from "../api/workers.ts";
+import { idOf, labelOf, nameOf } from "../api/schedule-names.ts";
 import {
   describedZone,
   needsSeconds,
@@ -15,6 +15,7 @@ import {
 } from "../format/schedule-timing.ts";
 import { fromNow, occurrenceTime, SECOND, viewerZone } from "../format/times.ts";
 import { countOf } from "../format/words.ts";
+import { Name } from "./kit.tsx";
 import { Ticks } from "./ticks.tsx";
 import { Strip } from "./timeline.tsx";
 
@@ -24,7 +25,7 @@ const MAX_OPENED = 20;
 
 /** Which schedules need attention. */
 interface Trouble {
-  readonly has: (row: ListedSchedule) => boolean;
+  readonly of: (row: ListedSchedule) => readonly Attention[];
   /** False if more of a fold's members may need it. */
   readonly isExact: (foldUid: string) => boolean;
 }
@@ -45,9 +46,9 @@ export function Table(props: {
   readonly trouble: Trouble;
   readonly span: Span;
   readonly now: number;
-  readonly pausedUntil: number;
 }) {
-  const { rows, total, isPartial, search, trouble, span, now, pausedUntil } = props;
+  const { rows, total, isPartial, search, trouble, span, now } = props;
+  const pausedUntil = usePausedUntil();
   /** What the user has opened or closed, by search and fold. */
   const [chosen, setChosen] = useState<Readonly<Record<string, boolean>>>({});
   const entries = foldSchedules(
@@ -73,10 +74,9 @@ export function Table(props: {
     to: new Date(span.to).toISOString(),
     steps: String(TIMELINE_STEPS),
   });
-  const { value: strips } = useData<Strips>(uids.length === 0 ? undefined : `strips?${query}`);
+  const path = uids.length === 0 ? undefined : `strips?${query}`;
+  const { value: strips } = useData<Strips>(path, { keepsValue: true });
   const hasNoWorker = useHasNoWorker();
-  const last = useRef<Strips>({});
-  if (strips !== undefined) last.current = strips;
   const paused = rows.filter(({ spec }) => spec.suspended).length;
   const found = rows.length === total ? `${total}` : `${rows.length} of ${total}`;
   return (
@@ -109,10 +109,11 @@ export function Table(props: {
               key={row.uid}
               row={row}
               place={placeOf(range.from + i)}
-              marks={row.container?.marks ?? last.current[row.uid] ?? []}
+              marks={row.container?.marks ?? strips?.[row.uid] ?? []}
               span={span}
               now={now}
-              pausedUntil={row.container ? now : pausedUntil}
+              pausedUntil={row.container ? 0 : pausedUntil}
+              behind={trouble.of(row).find(isBacklog)}
               hasNoWorker={hasNoWorker}
             />
           ),
@@ -138,11 +139,11 @@ function FoldRow(props: {
   const [{ namespace, name, spec }] = members;
   const bound = isPartial ? "at least " : "";
   const troubleBound = trouble.isExact(uid) ? bound : "at least ";
-  const troubled = members.filter(trouble.has).length;
+  const troubled = members.filter((row) => trouble.of(row).length > 0).length;
   const paused = members.filter((row) => row.spec.suspended).length;
-  const times = members.flatMap((row) => nextOf(row, now) ?? []);
+  const times = members.flatMap((row) => nextOf(row, now, pausedUntil) ?? []);
   const next = times.reduce((a, b) => Math.min(a, b), Infinity);
-  const isScheduled = next !== Infinity && next >= pausedUntil;
+  const isScheduled = next !== Infinity;
   return (
     <li
       class="schedule fold"
@@ -152,8 +153,9 @@ function FoldRow(props: {
     >
       <div class="name">
         <button type="button" class="opener" aria-expanded={isOpen} onClick={onToggle}>
-          {namespace === "default" ? "" : <span class="quiet">{namespace}/</span>}
-          <strong>{name}</strong>
+          <Name namespace={namespace}>
+            <strong>{name}</strong>
+          </Name>
         </button>
         <small>
           {bound}
@@ -188,10 +190,21 @@ function FoldRow(props: {
 }
 
 /** The server's time while that is ahead, which saves evaluating thousands of expressions. */
-function nextOf(row: ListedSchedule, now: number): number | undefined {
+function nextOf(row: ListedSchedule, now: number, pausedUntil: number): number | undefined {
   const known = Date.parse(row.nextRunAt ?? "");
-  return known > now ? known : timingOf(row, now).next;
+  const isValid = known > Math.max(now, pausedUntil) && !row.waitsForRun;
+  return isValid ? known : timingOf(row, now, pausedUntil).next;
 }
+
+const isBacklog = ({ condition, count }: Attention): boolean =>
+  condition === "behind" || (condition === "blocked" && count > 1);
+
+const IDLE = {
+  suspended: "resume to see",
+  allPaused: "all are paused",
+  waiting: "waiting for a run",
+  ended: "no further runs",
+};
 
 function Row({
   row,
@@ -200,8 +213,10 @@ function Row({
   span,
   now,
   pausedUntil,
+  behind,
   hasNoWorker,
 }: {
+  readonly behind: Attention | undefined;
   readonly row: ListedSchedule;
   readonly place: Place;
   readonly marks: readonly Mark[];
@@ -210,17 +225,12 @@ function Row({
   readonly pausedUntil: number;
   readonly hasNoWorker: boolean;
 }) {
-  const { namespace, spec, problem, waitsForRun, container } = row;
-  const name = labelOf(row);
-  const timing = timingOf(row, now);
-  const { next, hasEnded } = timing;
-  const coming = useMemo(
-    () => timing.marks(span, Math.max(now, pausedUntil - 1)),
-    [row, span.from, span.to, now, pausedUntil],
-  );
+  const { namespace, spec, problem, container } = row;
+  const timing = timingOf(row, now, pausedUntil);
+  const { next, idle } = timing;
+  const coming = useMemo(() => timing.marks(span), [row, span.from, span.to, now, pausedUntil]);
   const hasSeconds = needsSeconds(spec);
-  const isScheduled = next !== undefined && next >= pausedUntil;
-  const idle = spec.suspended ? "resume to see" : next ? "all are paused" : "no further runs";
+  const isScheduled = next !== undefined;
   const isRunning = marks.some(({ kind, leaseExpiredAt }) => kind === "running" && !leaseExpiredAt);
   const timezone = describedZone(spec) ?? viewerZone;
   const zone = timezone === viewerZone ? "" : ` ·\u00a0${timezone.replaceAll("_", " ")}`;
@@ -233,13 +243,15 @@ function Row({
     >
       <div class="name">
         <a href={container ? to.nodes : to.schedule(namespace, idOf(row))}>
-          {container || namespace === "default" ? "" : <span class="quiet">{namespace}/</span>}
-          <strong>{name}</strong>
+          <Name namespace={namespace}>
+            <strong>{nameOf(row)}</strong>
+          </Name>
         </a>
         {container ? <span class="pill">on {container.node}</span> : null}
         {spec.suspended ? <span class="pill">paused</span> : null}
         {problem === undefined ? null : <span class="pill failed">problem</span>}
-        {hasEnded ? <span class="pill">ended</span> : null}
+        {behind && <span class="pill failed">{formatCount(behind.count)} behind</span>}
+        {idle === "ended" ? <span class="pill">ended</span> : null}
         <small>
           {timing.words()}
           {zone}
@@ -248,16 +260,15 @@ function Row({
       <Strip
         span={span}
         now={now}
-        namespace={namespace}
-        label={name}
+        schedule={container ? undefined : row}
+        label={labelOf(row)}
         hasSeconds={hasSeconds}
         marks={[...marks, ...coming]}
       />
       <div class="next numbers">
         {isScheduled ? occurrenceTime(next, now, hasSeconds) : "–"}
         <small>
-          {isRunning ? "running" : isScheduled ? fromNow(next, now) : idle}
-          {waitsForRun ? ", waiting for a run" : ""}
+          {idle ? IDLE[idle] : isRunning ? "running" : isScheduled && fromNow(next, now)}
         </small>
         {isScheduled && hasNoWorker && <small>{IF_WORKER_RUNS}</small>}
         {isScheduled && spec.spreadSeconds ? (

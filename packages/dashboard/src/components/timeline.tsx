@@ -1,11 +1,14 @@
 import { formatDuration } from "@mesh/views";
-import { useRef, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { to } from "../api/links.ts";
+import { idOf, type Named } from "../api/schedule-names.ts";
 import type { Drawn, Span } from "../format/schedule-timing.ts";
 import { clock, MINUTE, occurrenceTime } from "../format/times.ts";
 import { stateOf, stateOfMany, WORDS } from "../format/words.ts";
+import { useIsUnreliable } from "./kit.tsx";
 
-const kindOf = ({ kind, isOverdue }: Drawn): string => (isOverdue ? "overdue" : kind);
+const kindOf = ({ kind, isOverdue, isFilled }: Drawn): string =>
+  isOverdue ? "overdue" : isFilled ? "filled" : kind;
 
 /** A run whose worker is lost is drawn like an overdue occurrence. */
 const classOf = (mark: Drawn): string => (mark.leaseExpiredAt ? "overdue" : kindOf(mark));
@@ -28,47 +31,52 @@ export function markText(mark: Drawn, now: number, hasSeconds = false): string {
     ...(startedAt !== undefined && endedAt !== undefined
       ? [`took ${formatDuration(endedAt - startedAt)}`]
       : []),
-    ...(why === undefined ? [] : [`because ${why}`]),
+    ...(why === undefined ? [] : [`${mark.isFilled ? "after it did not run " : ""}because ${why}`]),
   ];
   return parts.join(", ");
 }
 
-const summary = (marks: readonly Drawn[]): string => {
+const summary = (marks: readonly Drawn[], isUnreliable: boolean): string => {
   const counts = new Map<string, number>();
   for (const mark of marks) {
     const word = wordOf(mark);
     counts.set(word, (counts.get(word) ?? 0) + mark.count);
   }
   const parts = [...counts].map(([word, count]) => `${count} ${word}`);
-  return parts.length === 0 ? "no occurrences in this range" : parts.join(", ");
+  return parts.join(", ") || (isUnreliable ? "not known" : "no occurrences in this range");
 };
 
 /**
  * A schedule's occurrences on a timeline. The arrow keys go from one to the next, Enter opens
- * the run; the sentence of the one that is pointed at is shown and read out.
+ * the run, or else that part of the schedule's history; the sentence of the one that is pointed at is shown and read out.
  */
 export function Strip({
   marks,
   span,
   now,
-  namespace,
+  schedule,
   label,
   hasSeconds,
 }: {
   readonly marks: readonly Drawn[];
   readonly span: Span;
   readonly now: number;
-  readonly namespace: string;
+  /** Absent for a container, whose runs have no pages. */
+  readonly schedule?: Named | undefined;
   readonly label: string;
   readonly hasSeconds?: boolean | undefined;
 }) {
   const [chosen, choose] = useState<number>();
-  const strip = useRef<HTMLDivElement>(null);
+  const isUnreliable = useIsUnreliable();
   const place = (at: number): number =>
     Math.min(100, Math.max(0, (100 * (at - span.from)) / (span.to - span.from)));
   const pointed = chosen === undefined ? undefined : marks[chosen];
   const open = (mark: Drawn | undefined): void => {
-    if (mark?.jobId !== undefined) location.hash = to.job(namespace, mark.jobId).slice(1);
+    if (schedule === undefined || mark === undefined || mark.kind === "soon") return;
+    const { namespace } = schedule;
+    location.hash = mark.jobId
+      ? to.job(namespace, mark.jobId)
+      : to.schedule(namespace, idOf(schedule), new Date(mark.lastAt).toISOString());
   };
   const onKeyDown = (event: KeyboardEvent): void => {
     const step = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
@@ -87,12 +95,11 @@ export function Strip({
   return (
     // biome-ignore lint/a11y/useSemanticElements: a group of marks is no field set
     <div
-      ref={strip}
       class="strip"
       role="group"
       // biome-ignore lint/a11y/noNoninteractiveTabindex: the arrow keys go through its marks
       tabIndex={0}
-      aria-label={`${label}: ${summary(marks)}. Use the arrow keys to inspect each.`}
+      aria-label={`${label}: ${summary(marks, isUnreliable)}. Use the arrow keys to inspect each.`}
       onKeyDown={onKeyDown}
       onMouseOver={(event) => choose(indexAt(event))}
       onMouseLeave={() => choose(undefined)}
@@ -102,7 +109,7 @@ export function Strip({
     >
       {marks.map((mark, i) => (
         <i
-          key={`${mark.kind}${mark.lastAt}`}
+          key={`${mark.kind}${mark.lastAt}${mark.jobId}`}
           data-mark={i}
           class={`${classOf(mark)} ${i === chosen ? "chosen" : ""}`}
           style={styleOf(mark, now, place)}
@@ -133,7 +140,7 @@ function hintPlace(mark: Drawn | undefined, place: (at: number) => number) {
 
 /** Only the timelines of the library, which has a queue, mark overdue occurrences. */
 export function Legend({ hasQueue }: { readonly hasQueue: boolean }) {
-  const kinds = ["succeeded", "failed", "running", "pending", "skip", "expire"];
+  const kinds = ["succeeded", "failed", "running", "pending", "skip", "expire", "filled"];
   return (
     <div class="legend">
       {[...kinds, ...(hasQueue ? ["overdue"] : []), "soon"].map((kind) => (

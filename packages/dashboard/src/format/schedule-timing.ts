@@ -1,56 +1,64 @@
 import { admitSchedule, describeTiming, isTimeZone, type Timetable, timetable } from "@mesh/cron";
-import type { Mark, ScheduleRow } from "@mesh/views";
-import { dateTime, HOUR, MINUTE, SECOND } from "./times.ts";
+import { FOREVER, type Mark, type ScheduleRow } from "@mesh/views";
+import { DAY, dateTime, HOUR, MINUTE, SECOND } from "./times.ts";
 
 type Spec = ScheduleRow["spec"];
-type TimedRow = Pick<ScheduleRow, "spec" | "nextAt" | "nextRunAt">;
+type TimedRow = Pick<ScheduleRow, "spec" | "nextAt" | "nextRunAt"> &
+  Partial<Pick<ScheduleRow, "waitsForRun">>;
 
 interface Timing {
   words(): string;
+  /** When the next run starts. Undefined if it is not known, and `idle` then says why. */
   readonly next: number | undefined;
-  readonly hasEnded: boolean;
-  upcoming(through: number, limit: number): readonly number[];
-  marks(span: Span, after?: number): readonly Drawn[];
+  readonly idle: "suspended" | "allPaused" | "waiting" | "ended" | undefined;
+  /** The next occurrences for which a run will be created. */
+  upcoming(limit: number): readonly number[];
+  marks(span: Span): readonly Drawn[];
 }
 
 /** Occurrences within one step of a timeline share a mark. In the last hour, a step is 15 s. */
 export const TIMELINE_STEPS = 280;
 
-/** A schedule's description and its future occurrences, computed as the server does. */
-export function timingOf(row: TimedRow, now: number): Timing {
-  const { spec, nextRunAt } = row;
-  try {
-    const times = timetable(spec);
-    const known = Date.parse(nextRunAt ?? "");
-    // The server's next run is no occurrence here if the browser has other time zone data.
-    if (known > 0 && times.first(known - 1) !== known) return serverTiming(row, now);
-    const next = times.first(now);
-    return {
-      words: () => describe(spec),
-      next: spec.suspended ? undefined : next,
-      hasEnded: next === undefined,
-      upcoming: (through, limit) => (spec.suspended ? [] : times.between(now, through, limit)),
-      marks: (span, after = now) => (spec.suspended ? [] : upcomingMarks(times, spec, span, after)),
-    };
-  } catch {
-    // An old browser may not know a new zone.
-    return {
-      ...serverTiming(row, now),
-      words: () => describeTiming(spec, { keepExpression: true }),
-    };
-  }
-}
-
-/** The timing of a schedule that the browser cannot evaluate: only the next run is known. */
-function serverTiming({ spec, nextAt, nextRunAt = nextAt }: TimedRow, now: number): Timing {
-  const next = nextRunAt === undefined ? undefined : Date.parse(nextRunAt);
+/**
+ * A schedule's description and its future occurrences, computed as the server does. None counts
+ * before `pausedUntil`, the end of a pause of all schedules.
+ */
+export function timingOf(row: TimedRow, now: number, pausedUntil = 0): Timing {
+  const { spec, waitsForRun } = row;
+  const after = Math.max(now, pausedUntil - 1);
+  const times = timetableOf(row);
+  const isStopped = spec.suspended || pausedUntil === FOREVER;
+  // Without a timetable, only the server's next run is known.
+  const known = [Date.parse(row.nextRunAt ?? row.nextAt ?? "")].filter((at) => at > after);
+  const first = isStopped ? undefined : times ? times.first(after) : known[0];
+  const reasons = {
+    ended: times !== undefined && times.first(now) === undefined && !waitsForRun,
+    suspended: spec.suspended,
+    allPaused: first === undefined && pausedUntil > now,
+    waiting: waitsForRun && (spec.concurrencyPolicy ?? "Allow") !== "Allow",
+  };
+  const idle = (Object.keys(reasons) as (keyof typeof reasons)[]).find((name) => reasons[name]);
   return {
     words: () => describe(spec),
-    next,
-    hasEnded: false,
-    upcoming: (through) => (next !== undefined && next > now && next <= through ? [next] : []),
-    marks: () => [],
+    next: idle === undefined ? first : undefined,
+    idle,
+    upcoming: (limit) =>
+      first === undefined ? [] : (times?.between(after, first + UPCOMING_MS, limit) ?? known),
+    marks: (span) => (times && !isStopped ? upcomingMarks(times, spec, span, after) : []),
   };
+}
+
+const UPCOMING_MS = 400 * DAY;
+
+/** Undefined if the browser does not know the zone, or has other data for it than the server. */
+function timetableOf({ spec, nextRunAt = "" }: TimedRow): Timetable | undefined {
+  try {
+    const times = timetable(spec);
+    const known = Date.parse(nextRunAt);
+    return known > 0 && times.first(known - 1) !== known ? undefined : times;
+  } catch {
+    return undefined;
+  }
 }
 
 /** Whether occurrences can fall between whole minutes. */

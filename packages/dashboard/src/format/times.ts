@@ -1,7 +1,7 @@
 // Times as people read them: the viewer's zone unless another is given, no seconds without need.
 
 import { isTimeZone } from "@mesh/cron";
-import { type At, formatDuration, type RunRow } from "@mesh/views";
+import { type At, formatDuration, type Occurrences, type RunRow } from "@mesh/views";
 
 const formats = new Map<string, Intl.DateTimeFormat>();
 
@@ -54,6 +54,12 @@ export const occurrenceTime = (at: number, now: number, hasSeconds: boolean): st
 export const occurrenceText = (at: At): string =>
   occurrenceTime(Date.parse(at), Date.now(), Date.parse(at) % MINUTE !== 0);
 
+/** `at 03:00`, or `from Wed 22:40 to 00:50` */
+export const spanText = ({ firstAt, lastAt }: Pick<Occurrences, "firstAt" | "lastAt">): string =>
+  firstAt === lastAt
+    ? `at ${occurrenceText(firstAt)}`
+    : `from ${occurrenceText(firstAt)} to ${occurrenceText(lastAt)}`;
+
 /** ` (Mon 06:00 in Asia/Tokyo)`; empty without a known zone, or if it has the viewer's time. */
 export function inOtherZone(at: number, timeZone: string | undefined, hasSeconds = false): string {
   if (timeZone === undefined || !isTimeZone(timeZone)) return "";
@@ -64,6 +70,12 @@ export function inOtherZone(at: number, timeZone: string | undefined, hasSeconds
 /** `Mon 06:00` */
 export const weekdayTime = (at: number, timeZone: string, hasSeconds: boolean): string =>
   `${format(at, { weekday: "short", timeZone })} ${(hasSeconds ? seconds : clock)(at, timeZone)}`;
+
+/** An instant as the value of a `datetime-local` input; empty if it is invalid. */
+export function localInput(instant = ""): string {
+  const date = new Date(instant);
+  return new Date(date.getTime() - date.getTimezoneOffset() * MINUTE).toJSON()?.slice(0, 16) ?? "";
+}
 
 function dayPrefix(at: number, now: number, timeZone: string): string {
   const dateOf = (one: number) => format(one, { dateStyle: "medium", timeZone });

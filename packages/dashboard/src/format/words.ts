@@ -1,4 +1,4 @@
-import { type Dependents, formatCount } from "@mesh/views";
+import { type Dependents, formatCount, type Occurrences } from "@mesh/views";
 
 /** An image's short name, without the default registry and most of its digest. */
 export const workName = (work: string): string =>
@@ -9,6 +9,10 @@ export const workName = (work: string): string =>
 /** `1 Job`, `1,200 Jobs` */
 export const countOf = (count: number, noun: string): string =>
   `${formatCount(count)} ${noun}${count === 1 ? "" : "s"}`;
+
+/** `3 occurrences`, `more than 1,000 occurrences` */
+export const countOfOccurrences = (some: Pick<Occurrences, "count" | "countIsExact">): string =>
+  `${some.countIsExact ? "" : "more than "}${countOf(some.count, "occurrence")}`;
 
 /** `3 Jobs`, `at least 100 Jobs` */
 export const countOfDependents = ({ count, countIsExact }: Dependents): string =>
@@ -43,6 +47,7 @@ export const WORDS: Readonly<Record<string, string>> = {
   skip: "skipped",
   supersede: "superseded",
   expire: "did not run",
+  filled: "backfilled",
   overdue: "overdue",
   soon: "upcoming",
 };

@@ -2,7 +2,7 @@ import { formatCount, type JobFilterField, type JobTotals } from "@mesh/views";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { DUE_LABELS, FILTER_LABELS, type JobFilter, waitingLabel } from "../api/job-filter.ts";
 import { to } from "../api/links.ts";
-import { DAY, HOUR, MINUTE } from "../format/times.ts";
+import { DAY, HOUR, localInput, MINUTE } from "../format/times.ts";
 import { isSearch } from "./list-state.ts";
 
 const STATUSES = ["pending", "running", "failed", "succeeded", "cancelled"] as const;
@@ -218,7 +218,7 @@ function Field(props: FieldProps) {
   };
   useLayoutEffect(() => {
     if (input.current === null || typed() === value) return;
-    input.current.value = isTime ? localTime(value) : (value ?? "");
+    input.current.value = isTime ? localInput(value) : (value ?? "");
     isCorrection.current = false;
   }, [value]);
   useEffect(() => () => clearTimeout(timer.current), []);
@@ -252,10 +252,4 @@ function Field(props: FieldProps) {
       />
     </label>
   );
-}
-
-/** An instant as the value of a `datetime-local` input; empty if it is invalid. */
-function localTime(instant = ""): string {
-  const date = new Date(instant);
-  return new Date(date.getTime() - date.getTimezoneOffset() * MINUTE).toJSON()?.slice(0, 16) ?? "";
 }

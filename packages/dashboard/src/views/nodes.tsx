@@ -75,7 +75,6 @@ function Containers() {
             <Strip
               span={span}
               now={now}
-              namespace={""}
               label={container}
               marks={marks.filter(({ lastAt }) => lastAt >= span.from)}
             />

@@ -1,14 +1,21 @@
-import { isTimeZone } from "@mesh/cron";
-import type { RunRow, ScheduleRow, Strips } from "@mesh/views";
-import { useRef } from "preact/hooks";
+import type { SchedulePage, Strips } from "@mesh/views";
+import { useState } from "preact/hooks";
+import { IF_WORKER_RUNS, useHasNoWorker, usePausedUntil } from "../api/about.ts";
 import { useNow } from "../api/connection.ts";
 import { useData } from "../api/data.ts";
-import { to } from "../api/links.ts";
+import { withQuery } from "../api/job-filter.ts";
+import { segmentOf, to } from "../api/links.ts";
 import { remove, resume, runNow, suspend } from "../api/schedule-actions.ts";
-import { idOf, labelOf } from "../api/schedule-names.ts";
-import { useSchedules } from "../api/schedules.ts";
-import { IF_WORKER_RUNS, useHasNoWorker } from "../api/workers.ts";
-import { ActionButton, ErrorMessage } from "../components/kit.tsx";
+import { idOf, nameOf } from "../api/schedule-names.ts";
+import {
+  ActionButton,
+  Empty,
+  ErrorMessage,
+  ExactTime,
+  Loading,
+  Name,
+  Status,
+} from "../components/kit.tsx";
 import { RunHistory } from "../components/run-history.tsx";
 import { Ticks } from "../components/ticks.tsx";
 import { Strip } from "../components/timeline.tsx";
@@ -21,7 +28,18 @@ import {
   TIMELINE_STEPS,
   timingOf,
 } from "../format/schedule-timing.ts";
-import { clock, DAY, dateTime, fromNow, seconds, shortDay, viewerZone } from "../format/times.ts";
+import {
+  clock,
+  DAY,
+  dateTime,
+  fromNow,
+  inOtherZone,
+  seconds,
+  shortDay,
+  spanText,
+} from "../format/times.ts";
+import { countOfOccurrences, stateOf } from "../format/words.ts";
+import type { Router } from "./route.ts";
 
 // Can I trust this schedule?
 
@@ -41,60 +59,69 @@ const MISSED: Readonly<Record<string, string>> = {
   None: "Missed occurrences are skipped after an outage.",
 };
 
-export function ScheduleView(props: {
-  readonly namespace: string;
-  readonly name: string;
-  readonly hasQueue: boolean;
-}) {
-  const { namespace, name, hasQueue } = props;
+export function ScheduleView(props: { readonly route: Router; readonly hasQueue: boolean }) {
+  const { route, hasQueue } = props;
+  const { namespace, name } = route;
   const now = useNow();
-  const { all, isPartial } = useSchedules();
-  const row = all?.find((one) => one.namespace === namespace && idOf(one) === name);
-  if (row === undefined) {
-    return (
-      <p class="card quiet">
-        {all === undefined || isPartial ? "Loading…" : `There is no schedule ${name}.`}
-      </p>
-    );
-  }
-  return <Known hasQueue={hasQueue} row={row} now={now} />;
-}
-
-function Known(props: {
-  readonly row: ScheduleRow;
-  readonly now: number;
-  readonly hasQueue: boolean;
-}) {
-  const { row, now, hasQueue } = props;
-  const { namespace, spec, problem } = row;
-  const { suspended, concurrencyPolicy = "Allow" } = spec;
-  const { missed = spec.everySeconds === undefined ? "All" : "Latest", excludedDates = [] } = spec;
-  const isFiltered = spec.monthlyPosition || excludedDates.length || spec.startAt || spec.endAt;
-  const zone = describedZone(spec)?.replaceAll("_", " ");
-  const query = new URLSearchParams({ namespace, schedule: idOf(row), limit: "100" });
-  const { value: runs, error } = useData<readonly RunRow[]>(`runs?${query}`);
-  const { value: why } = useData<{ why: string }>(
-    `schedules/${idOf(row)}/why?${new URLSearchParams({ namespace })}`,
-  );
-  const { words, hasEnded } = timingOf(row, now);
+  const path = withQuery(`schedules/${segmentOf(name)}`, { namespace });
+  const { value: row } = useData<SchedulePage>(path);
   return (
     <>
       <nav aria-label="Breadcrumb">
         <a href={to.schedules}>Schedules</a> /
       </nav>
+      {row === undefined ? (
+        <Loading />
+      ) : (
+        <>
+          <Header row={row} now={now} />
+          <State row={row} />
+          <LastHour row={row} now={now} />
+          <Fortnight row={row} now={now} />
+          <RunHistory schedule={row} route={route} now={now} hasQueue={hasQueue} />
+          {row.removedAt === undefined && <Coming row={row} now={now} />}
+          {row.removedAt === undefined && <Decision row={row} />}
+        </>
+      )}
+    </>
+  );
+}
+
+interface Props {
+  readonly row: SchedulePage;
+  readonly now: number;
+}
+
+function Header({ row, now }: Props) {
+  const { namespace, spec, removedAt } = row;
+  const { suspended, concurrencyPolicy = "Allow" } = spec;
+  const { missed = spec.everySeconds === undefined ? "All" : "Latest", excludedDates = [] } = spec;
+  const isFiltered = spec.monthlyPosition || excludedDates.length || spec.startAt || spec.endAt;
+  const zone = describedZone(spec)?.replaceAll("_", " ");
+  const { words, idle } = timingOf(row, now);
+  return (
+    <>
       <header class="row">
-        <h1>{labelOf(row)}</h1>
-        {suspended ? <span class="pill">paused</span> : null}
-        {hasEnded ? <span class="pill">ended</span> : null}
-        <div class="row push">
-          <ActionButton kind="main" action={runNow(row)} />
-          <ActionButton action={suspended ? resume([row]) : suspend([row])}>
-            {suspended ? "Resume" : "Pause"}
-          </ActionButton>
-          <ActionButton kind="danger" action={remove(row)}>
-            Delete
-          </ActionButton>
-        </div>
+        <h1>
+          <Name namespace={namespace}>{nameOf(row)}</Name>
+        </h1>
+        {removedAt !== undefined ? (
+          <span class="pill">deleted</span>
+        ) : (
+          <>
+            {suspended ? <span class="pill">paused</span> : null}
+            {idle === "ended" ? <span class="pill">ended</span> : null}
+            <div class="row push">
+              <ActionButton kind="main" action={runNow(row)} />
+              <ActionButton action={suspended ? resume([row], row.passed) : suspend([row])}>
+                {suspended ? "Resume" : "Pause"}
+              </ActionButton>
+              <ActionButton kind="danger" action={remove(row)}>
+                Delete
+              </ActionButton>
+            </div>
+          </>
+        )}
       </header>
       <p>
         {words()}
@@ -109,40 +136,81 @@ function Known(props: {
           <a href={to.try(spec)}>{isFiltered ? "try the expression alone" : "try it"}</a>
         </p>
       )}
-      {problem === undefined ? null : <ErrorMessage error={new Error(problem)} />}
-      <ErrorMessage error={error} />
-      <LastHour row={row} now={now} />
-      <Fortnight row={row} now={now} />
-      <h2>History</h2>
-      <RunHistory runs={runs ?? []} spec={spec} now={now} hasQueue={hasQueue} />
-      <Coming row={row} now={now} />
-      {why === undefined ? null : (
-        <details>
-          <summary>Current scheduling decision</summary>
-          <pre class="card">{why.why}</pre>
-        </details>
+    </>
+  );
+}
+
+/** What keeps the schedule from running now, and what has piled up. */
+function State({ row }: Pick<Props, "row">) {
+  const { namespace, spec, problem, removedAt, suspendedAt, passed, behind, waitsFor } = row;
+  if (removedAt !== undefined) {
+    return (
+      <p class="card caution">
+        This schedule was deleted at <ExactTime at={removedAt} />. Only its history is left.
+      </p>
+    );
+  }
+  return (
+    <>
+      {problem !== undefined && <ErrorMessage error={new Error(problem)} />}
+      {spec.suspended && (
+        <p class="card caution">
+          <strong>Paused</strong>
+          {suspendedAt && (
+            <>
+              {" "}
+              since <ExactTime at={suspendedAt} />
+            </>
+          )}
+          . {passed && `Passed since: ${countOfOccurrences(passed)}, ${spanText(passed)}.`}
+        </p>
+      )}
+      {waitsFor && (
+        <p class="card caution">
+          <strong>Waiting</strong> for{" "}
+          {waitsFor.status ? (
+            <>
+              <a href={to.job(namespace, waitsFor.id)}>{waitsFor.id}</a>{" "}
+              <Status of={stateOf(waitsFor.status, waitsFor)} />
+            </>
+          ) : (
+            waitsFor.id
+          )}
+          : {behind ? `${countOfOccurrences(behind)}, due ${spanText(behind)}` : "a requested run"}.
+        </p>
       )}
     </>
   );
 }
 
-/** The last marks stay while those of a moved span load. */
-function useMarks({ uid }: ScheduleRow, span: Span, steps: number): readonly Drawn[] {
-  const query = new URLSearchParams({
-    uid,
-    from: new Date(span.from).toISOString(),
-    to: new Date(span.to).toISOString(),
-    steps: String(steps),
-  });
-  const last = useRef<Strips>({});
-  last.current = useData<Strips>(`strips?${query}`).value ?? last.current;
-  return last.current[uid] ?? [];
+/** Deciding locks the schedule, so it is asked for only while it is shown. */
+function Decision({ row }: Pick<Props, "row">) {
+  const [isOpen, setOpen] = useState(false);
+  const path = withQuery(`schedules/${idOf(row)}/why`, { namespace: row.namespace });
+  const { value } = useData<{ why: string }>(isOpen ? path : undefined);
+  return (
+    <details onToggle={(event) => setOpen(event.currentTarget.open)}>
+      <summary>Current scheduling decision</summary>
+      {value ? <pre class="card">{value.why}</pre> : isOpen && <Loading />}
+    </details>
+  );
+}
+
+/** The marks of a span. Those of the previous span stay while it loads. */
+function useMarks({ row, now }: Props, span: Span, steps: number): readonly Drawn[] {
+  const { uid, removedAt } = row;
+  const [from, to] = [span.from, span.to].map((at) => new Date(at).toISOString());
+  const path = withQuery("strips", { uid, from, to, steps });
+  const past = useData<Strips>(path, { keepsValue: true }).value?.[uid] ?? [];
+  const timing = timingOf(row, now, usePausedUntil());
+  const ahead = { from: Math.max(span.from, span.to - DAY), to: span.to - 1 };
+  return removedAt === undefined ? [...past, ...timing.marks(ahead)] : past;
 }
 
 /** Only for a schedule with several occurrences in this hour, which a day's timeline merges. */
-function LastHour({ row, now }: { readonly row: ScheduleRow; readonly now: number }) {
+function LastHour({ row, now }: Props) {
   const span = lastHour(now);
-  const marks = [...useMarks(row, span, TIMELINE_STEPS), ...timingOf(row, now).marks(span)];
+  const marks = useMarks({ row, now }, span, TIMELINE_STEPS);
   if (marks.length < 3) return null;
   return (
     <section>
@@ -152,7 +220,7 @@ function LastHour({ row, now }: { readonly row: ScheduleRow; readonly now: numbe
         <Strip
           span={span}
           now={now}
-          namespace={row.namespace}
+          schedule={row}
           label="The last hour"
           hasSeconds={needsSeconds(row.spec)}
           marks={marks}
@@ -163,7 +231,7 @@ function LastHour({ row, now }: { readonly row: ScheduleRow; readonly now: numbe
 }
 
 /** Up to two weeks, a day a line: the same time of day stands below itself. */
-function Fortnight({ row, now }: { readonly row: ScheduleRow; readonly now: number }) {
+function Fortnight({ row, now }: Props) {
   const midnight = new Date(now).setHours(0, 0, 0, 0);
   const age = Math.ceil((midnight - Date.parse(row.createdAt)) / DAY);
   const days = Array.from({ length: Math.min(14, Math.max(1, age + 1)) }, (_, back) => {
@@ -174,9 +242,7 @@ function Fortnight({ row, now }: { readonly row: ScheduleRow; readonly now: numb
     return { from: from.getTime(), to: to.getTime() };
   });
   const [first, last] = [days.at(-1)?.from ?? 0, days[0]?.to ?? 0];
-  const marks = useMarks(row, { from: first, to: last }, 1_000);
-  const soon = timingOf(row, now).marks({ from: midnight, to: last - 1 });
-  const { namespace } = row;
+  const marks = useMarks({ row, now }, { from: first, to: last }, 1_000);
   return (
     <section>
       <h2>{days.length === 1 ? "Today" : `The last ${days.length} days`}</h2>
@@ -195,10 +261,10 @@ function Fortnight({ row, now }: { readonly row: ScheduleRow; readonly now: numb
               <Strip
                 span={span}
                 now={now}
-                namespace={namespace}
+                schedule={row}
                 label={label}
                 hasSeconds={needsSeconds(row.spec)}
-                marks={[...marks, ...soon].filter(isIn)}
+                marks={marks.filter(isIn)}
               />
             </div>
           );
@@ -208,21 +274,25 @@ function Fortnight({ row, now }: { readonly row: ScheduleRow; readonly now: numb
   );
 }
 
-/** The next occurrences, with the first after a change of clock if one is near. */
-function Coming({ row, now }: { readonly row: ScheduleRow; readonly now: number }) {
+const NO_RUNS: Readonly<Record<string, string>> = {
+  ended: "This schedule has ended.",
+  allPaused: "None until all schedules are resumed.",
+};
+
+function Coming({ row, now }: Props) {
   const hasNoWorker = useHasNoWorker();
+  const { upcoming, idle } = timingOf(row, now, usePausedUntil());
   if (row.spec.suspended) return null;
-  const timezone = describedZone(row.spec) ?? viewerZone;
-  const timing = timingOf(row, now);
-  const next = timing.upcoming((timing.next ?? now) + 400 * DAY, 10);
-  const time = needsSeconds(row.spec) ? seconds : clock;
-  const isElsewhere = timezone !== viewerZone && isTimeZone(timezone);
+  const next = upcoming(10);
+  const hasSeconds = needsSeconds(row.spec);
+  const time = hasSeconds ? seconds : clock;
   return (
     <section>
-      <h2>Upcoming runs{hasNoWorker && `, ${IF_WORKER_RUNS}`}</h2>
-      {next.length === 0 ? (
-        <p class="card quiet">{timing.hasEnded ? "This schedule has ended." : "None are known."}</p>
-      ) : null}
+      <h2>
+        {idle === "waiting" ? "Upcoming occurrences" : "Upcoming runs"}
+        {hasNoWorker && `, ${IF_WORKER_RUNS}`}
+      </h2>
+      {next.length === 0 && <Empty>{NO_RUNS[idle ?? ""] ?? "None are known."}</Empty>}
       <ol class="card coming" hidden={next.length === 0}>
         {next.map((at) => (
           <li key={at}>
@@ -230,8 +300,7 @@ function Coming({ row, now }: { readonly row: ScheduleRow; readonly now: number 
               {at - now < 300 * DAY ? `${shortDay(at)}, ${time(at)}` : dateTime(at)}
             </span>{" "}
             <span class="quiet numbers">
-              {isElsewhere ? `(${time(at, timezone)} in ${timezone}) ` : ""}
-              {fromNow(at, now)}
+              {inOtherZone(at, describedZone(row.spec), hasSeconds).trim()} {fromNow(at, now)}
             </span>
           </li>
         ))}

@@ -1,9 +1,10 @@
-import type { Attention, Pause } from "@mesh/views";
-import { useMemo, useState } from "preact/hooks";
+import type { About, Attention } from "@mesh/views";
+import { useMemo } from "preact/hooks";
 import { useNow } from "../api/connection.ts";
 import { type ListedSchedule, useContainers } from "../api/containers.ts";
 import { useData } from "../api/data.ts";
-import { foldUidOf } from "../api/folds.ts";
+import { foldUidOf, groupBy } from "../api/folds.ts";
+import { withQuery } from "../api/job-filter.ts";
 import { resume, suspend, suspendAll } from "../api/schedule-actions.ts";
 import { idOf, labelOf } from "../api/schedule-names.ts";
 import { useSchedules } from "../api/schedules.ts";
@@ -20,31 +21,38 @@ import { BacklogBanner } from "../overview/backlog.tsx";
 /** The previous evening, so that the whole night is visible the next day. */
 const evening = (now: number): number => new Date(now).setHours(-6, 0, 0, 0);
 
-const WINDOWS: Readonly<Record<string, (now: number) => Span>> = {
-  "Last night and today": (now) => ({ from: evening(now), to: now + 6 * HOUR }),
-  "The last hour": lastHour,
-  "The last 7 days": (now) => ({ from: now - 7 * DAY, to: now + 6 * HOUR }),
-  "The next 24 hours": (now) => ({ from: now - HOUR, to: now + DAY }),
-};
-const [FIRST = ""] = Object.keys(WINDOWS);
+type Range = readonly [name: string, label: string, spanAt: (now: number) => Span];
 
+/** The ranges of the timelines, by their names in the address. The first is the default. */
+const RANGES: readonly [Range, ...Range[]] = [
+  ["night", "Last night and today", (now) => ({ from: evening(now), to: now + 6 * HOUR })],
+  ["hour", "The last hour", lastHour],
+  ["week", "The last 7 days", (now) => ({ from: now - 7 * DAY, to: now + 6 * HOUR })],
+  ["next", "The next 24 hours", (now) => ({ from: now - HOUR, to: now + DAY })],
+];
+
+/** The parameters are `search` and `range`. */
 export function SchedulesView(props: {
-  readonly pause?: Pause | undefined;
-  readonly hasQueue: boolean;
-  readonly hasNodes: boolean;
+  readonly params: URLSearchParams;
+  readonly onParams: (next: URLSearchParams) => void;
+  readonly about: About;
 }) {
-  const { pause, hasQueue, hasNodes } = props;
+  const { params, onParams } = props;
+  const { pause, hasQueue = false, parts } = props.about;
   const now = useNow();
-  /** Nothing starts before this. */
-  const pausedUntil = pause === undefined ? now : Date.parse(pause.until);
   const { all: schedules, isPartial } = useSchedules();
-  const [text, setText] = useState("");
-  const [window, setWindow] = useState(FIRST);
+  const text = params.get("search") ?? "";
+  const search = text.trim();
+  const [range, , spanAt] = RANGES.find(([name]) => name === params.get("range")) ?? RANGES[0];
+  const change = (name: string, value: string): void =>
+    onParams(
+      new URLSearchParams(
+        withQuery("", { ...Object.fromEntries(params), [name]: value || undefined }),
+      ),
+    );
   const { value: attention } = useData<readonly Attention[]>("attention");
-  const inTrouble = new Set(
-    attention?.map(({ namespace, schedule, node, module, container }) =>
-      container === undefined ? `${namespace}/${schedule}` : `${node}/${module}/${container}`,
-    ),
+  const inTrouble = groupBy(attention ?? [], ({ namespace, schedule, node, module, container }) =>
+    container === undefined ? `${namespace}/${schedule}` : `${node}/${module}/${container}`,
   );
   const unlisted = new Set(
     attention?.flatMap(({ namespace, scheduleName: name = "", hasUnlistedKeys }) =>
@@ -52,12 +60,11 @@ export function SchedulesView(props: {
     ),
   );
   const trouble = {
-    has: (row: ListedSchedule) => inTrouble.has(troubleKeyOf(row)),
+    of: (row: ListedSchedule) => inTrouble.get(troubleKeyOf(row)) ?? [],
     isExact: (foldUid: string) => !unlisted.has(foldUid),
   };
-  const minute = now - (now % MINUTE);
-  const span = WINDOWS[window]?.(minute) ?? { from: minute - DAY, to: minute };
-  const containers = useContainers(span, hasNodes);
+  const span = spanAt(now - (now % MINUTE));
+  const containers = useContainers(span, parts.includes("nodes"));
   const all = useMemo(
     () => schedules && containers && [...schedules, ...containers],
     [schedules, containers],
@@ -72,7 +79,7 @@ export function SchedulesView(props: {
   return (
     <>
       {hasQueue ? <BacklogBanner /> : null}
-      {all && <AttentionList attention={attention} all={all} now={now} hasQueue={hasQueue} />}
+      <AttentionList attention={attention} all={all} now={now} hasQueue={hasQueue} />
       {all && attention?.length === 0 && <AllClear all={all} now={now} />}
       <div class="row tools">
         <h2>Schedules</h2>
@@ -82,21 +89,23 @@ export function SchedulesView(props: {
             type="search"
             placeholder="Name, key, paused or trouble"
             value={text}
-            onInput={(event) => setText(event.currentTarget.value)}
+            onInput={(event) => change("search", event.currentTarget.value)}
           />
         </label>
         <label>
           <span class="hidden">Time range</span>
-          <select value={window} onChange={(event) => setWindow(event.currentTarget.value)}>
-            {Object.keys(WINDOWS).map((name) => (
-              <option key={name}>{name}</option>
+          <select value={range} onChange={(event) => change("range", event.currentTarget.value)}>
+            {RANGES.map(([name, label]) => (
+              <option key={name} value={name}>
+                {label}
+              </option>
             ))}
           </select>
         </label>
-        {text === "" && !isPaused && pause === undefined ? (
+        {search === "" && !isPaused && pause === undefined ? (
           <ActionButton action={suspendAll} />
         ) : null}
-        {(text === "" && !isPaused) || pausable.length === 0 ? null : (
+        {(search === "" && !isPaused) || pausable.length === 0 ? null : (
           <ActionButton action={isPaused ? resume(pausable) : suspend(active)}>
             {isPaused ? "Resume" : "Pause"} these
           </ActionButton>
@@ -109,11 +118,10 @@ export function SchedulesView(props: {
           rows={shown}
           total={all.length}
           isPartial={isPartial}
-          search={text}
+          search={search}
           trouble={trouble}
           span={span}
           now={now}
-          pausedUntil={pausedUntil}
         />
       )}
       <Legend hasQueue={hasQueue} />
@@ -124,17 +132,18 @@ export function SchedulesView(props: {
 const troubleKeyOf = (row: ListedSchedule): string =>
   row.container ? row.uid : `${row.namespace}/${idOf(row)}`;
 
+/** Each word must be in the name that the row shows, or be `paused` or `trouble`. */
 function find<Row extends ListedSchedule>(
   all: readonly Row[],
   text: string,
-  inTrouble: ReadonlySet<string>,
+  inTrouble: ReadonlyMap<string, unknown>,
 ): readonly Row[] {
   const words = text.toLowerCase().split(/\s+/).filter(Boolean);
   return all.filter((row) =>
     words.every((word) => {
       if (word === "paused") return row.spec.suspended === true;
       if (word === "trouble") return inTrouble.has(troubleKeyOf(row));
-      return `${row.container?.node ?? row.namespace}/${labelOf(row)}`.toLowerCase().includes(word);
+      return `${labelOf(row)} ${row.container?.node ?? ""}`.toLowerCase().includes(word);
     }),
   );
 }

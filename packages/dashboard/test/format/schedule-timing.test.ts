@@ -8,10 +8,10 @@ const daily = { schedule: "0 9 * * *" };
 it("the server's next run wins over a browser with other time zone data", () => {
   const spec = { ...daily, timezone: "Asia/Tokyo" };
   const agreed = timingOf({ spec, nextRunAt: "2027-01-02T00:00Z" }, now);
-  expect(agreed.upcoming(now + 3 * DAY, 10)).toHaveLength(3);
+  expect(agreed.upcoming(3)).toHaveLength(3);
   const at = Date.parse("2027-01-01T23:00Z");
   const timing = timingOf({ spec, nextRunAt: new Date(at).toISOString() }, now);
-  expect([timing.next, timing.upcoming(now + 3 * DAY, 10)]).toEqual([at, [at]]);
+  expect([timing.next, timing.upcoming(10)]).toEqual([at, [at]]);
   expect(timing.marks({ from: now, to: now + 3 * DAY })).toEqual([]);
 });
 
@@ -57,7 +57,7 @@ it.each([
   ["2027-01-01T08:59Z", true],
   ["2027-01-01T09:00Z", false],
 ])("a daily schedule until %s has ended: %s", (endAt, hasEnded) => {
-  expect(timingOf({ spec: { ...daily, endAt } }, now).hasEnded).toBe(hasEnded);
+  expect(timingOf({ spec: { ...daily, endAt } }, now).idle === "ended").toBe(hasEnded);
 });
 
 it.each([
@@ -76,5 +76,5 @@ it.each([
   [2090, false],
 ])("a schedule for the year %i has ended: %s", (year, hasEnded) => {
   const spec = { schedule: `0 9 * * ? ${year}`, dialect: "eventbridge" } as const;
-  expect(timingOf({ spec }, now).hasEnded).toBe(hasEnded);
+  expect(timingOf({ spec }, now).idle === "ended").toBe(hasEnded);
 });
