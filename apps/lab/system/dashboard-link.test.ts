@@ -45,7 +45,9 @@ inChromium("the dashboard and its service", () => {
     for (const within of [page, dialog]) {
       await within.getByRole("button", { name: "Pause all" }).click();
     }
-    expect(await dialog.getByRole("alert").textContent()).toBe("The server is not responding.");
+    expect(await dialog.getByRole("alert").textContent()).toBe(
+      "The server is not responding. The action may still have taken effect.",
+    );
     await dialog.getByRole("button", { name: "Go back" }).click();
     await resume();
     await waitForText(page, /^live$/);
@@ -136,7 +138,7 @@ inChromium("the dashboard and its service", () => {
     const job = { work: markup, id: markup, input: { markup }, backoffLimit: 0 } as never;
     await service.scheduler.enqueue(job);
     await waitForText(page, `${markup}`);
-    await page.getByRole("link", { name: "History" }).click();
+    await page.getByRole("link", { name: "View Job" }).click();
     await waitForText(page, `Error: ${markup}`);
     await waitForText(page, JSON.stringify(markup));
     expect(await page.locator("img, body script").count()).toBe(0);

@@ -30,6 +30,7 @@ import type {
   ContainerStrip,
   FailureGroups,
   History,
+  HistoryRow,
   JobList,
   JobPage,
   JobRow,
@@ -80,7 +81,9 @@ export interface DashboardResponses {
   /** What became of an occurrence, or of several in a row that were passed over. */
   readonly PageRun: PageRun & Pick<RunRow, "why">;
   readonly PageSchedule: PageSchedule;
-  readonly SchedulePage: SchedulePage;
-  readonly History: History;
+  readonly SchedulePage: Omit<SchedulePage, "spec"> & Pick<PageSchedule, "spec" | "owner">;
+  readonly History: Omit<History, "items"> & {
+    readonly items: readonly (HistoryRow & Pick<PageRun, "reason">)[];
+  };
   readonly Strips: Strips;
 }

@@ -40,10 +40,11 @@ export function RunHistory({ route, ...context }: Context & { readonly route: Ro
   const query = { namespace: schedule.namespace, until, cursor: cursors.at(-1), limit: PAGE_SIZE };
   const path = withQuery(`schedules/${idOf(schedule)}/history`, query);
   const { value: page } = useData<History>(path);
+  const isNewest = until === undefined && cursors.length === 0;
   const section = useRef<HTMLElement>(null);
   useEffect(() => {
-    if (page && until) section.current?.scrollIntoView({ block: "nearest" });
-  }, [page === undefined]);
+    if (page && !isNewest) section.current?.scrollIntoView({ block: "start" });
+  }, [path, page === undefined]);
   const show = (until: string | undefined, trail: readonly string[] = []): void => {
     const params = new URLSearchParams(until === undefined ? {} : { until });
     for (const cursor of trail) params.append("cursor", cursor);
@@ -54,7 +55,7 @@ export function RunHistory({ route, ...context }: Context & { readonly route: Ro
       {label}
     </button>
   );
-  const isNewest = until === undefined && cursors.length === 0;
+  const older = page?.cursor;
   return (
     <section class="history" aria-label="History" ref={section}>
       <div class="row tools">
@@ -69,15 +70,6 @@ export function RunHistory({ route, ...context }: Context & { readonly route: Ro
             }
           />
         </label>
-        {(!isNewest || page?.cursor) && (
-          <nav class="row" aria-label="Pages">
-            {pager("Newest", !isNewest, () => show(undefined))}
-            {pager("Newer", cursors.length > 0, () => show(until, cursors.slice(0, -1)))}
-            {pager("Older", page?.cursor !== undefined, () =>
-              show(until, [...cursors, page?.cursor ?? ""]),
-            )}
-          </nav>
-        )}
       </div>
       {page === undefined ? (
         <Loading />
@@ -85,6 +77,13 @@ export function RunHistory({ route, ...context }: Context & { readonly route: Ro
         <Empty>{isNewest ? "Nothing yet." : "Nothing is kept from before then."}</Empty>
       ) : (
         <Table key={path} latest={page.items} {...context} />
+      )}
+      {(!isNewest || older) && (
+        <nav class="row" aria-label="Pages">
+          {pager("Newest", !isNewest, () => show(undefined))}
+          {pager("Newer", cursors.length > 0, () => show(until, cursors.slice(0, -1)))}
+          {pager("Older", older !== undefined, () => show(until, [...cursors, older ?? ""]))}
+        </nav>
       )}
     </section>
   );
@@ -132,9 +131,10 @@ function Run(props: RowProps & { readonly longest: number }) {
     <tr>
       <td>
         <time dateTime={lastAt} title={lastAt} class="numbers">
-          {firstAt === lastAt ? "" : `${time(firstAt)} to `}
-          {time(lastAt)}
-          {inOtherZone(Date.parse(lastAt), describedZone(spec), hasSeconds)}
+          {time(firstAt)}
+          {firstAt === lastAt
+            ? inOtherZone(Date.parse(lastAt), describedZone(spec), hasSeconds)
+            : ` to ${time(lastAt)}`}
         </time>
         {firstAt !== lastAt && <small class="quiet">{countOfOccurrences(run)}</small>}
       </td>
