@@ -6,16 +6,11 @@ import { createClient } from "@mesh/protocol";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { meshCommand, startProgram } from "../src/program.ts";
-import {
-  eventually,
-  execute,
-  freePort,
-  needProgram,
-  startService,
-} from "../src/service-process.ts";
+import { execute, freePort } from "../src/service-process.ts";
 import { removeFolder, temporaryFolder } from "../src/temporary-folder.ts";
 import { doAction, inChromium, startBrowser, waitForText } from "./browser.ts";
 import { OPERATOR_TOKEN, readGuide, SERVER_NAME } from "./installation.ts";
+import { startNginx } from "./nginx.ts";
 
 const NODE_TOKEN = "token-of-node-attic";
 
@@ -36,23 +31,8 @@ async function startSite(folder: string) {
     .replace("listen 443", `listen 127.0.0.1:${tlsPort}`)
     .replaceAll("/etc/mesh", folder)
     .replace("http://127.0.0.1:7373", server.url);
-  const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
-    (kind) => `${kind}_temp_path ${folder}/${kind};`,
-  );
-  const config = `daemon off; master_process off; pid ${folder}/nginx.pid; events {}
-    http {
-      access_log off; gzip on; ${paths.join(" ")}
-      ${recipe}
-      server { listen 127.0.0.1:${plainPort}; location / { proxy_pass ${server.url}; } }
-    }`;
-  await writeFile(join(folder, "nginx.conf"), config);
-  const nginx = await startService({
-    command: await needProgram("nginx", "nginx-light"),
-    arguments: ["-e", "stderr", "-c", join(folder, "nginx.conf")],
-    logFile: join(folder, "nginx.log"),
-  });
-  const gone = () => (nginx.exited() ? nginx.log() : undefined);
-  await eventually("nginx", () => fetch(`http://127.0.0.1:${plainPort}/`), { gone });
+  const bare = `server { listen 127.0.0.1:${plainPort}; location / { proxy_pass ${server.url}; } }`;
+  const nginx = await startNginx(folder, plainPort, `${recipe} ${bare}`);
   return {
     tlsPort,
     plainPort,

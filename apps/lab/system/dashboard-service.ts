@@ -23,6 +23,8 @@ export interface DashboardService {
 
 export interface ServiceOptions
   extends Pick<SchedulerOptions, "queues" | "authorize" | "loginUrl"> {
+  /** Replaces the SQLite file. */
+  readonly store?: SchedulerOptions["store"];
   readonly work?: SchedulerOptions<JobHandlers>["work"];
   /** Writes what the service finds when it starts. */
   readonly seed?: ((file: string) => Promise<void>) | undefined;
@@ -37,7 +39,7 @@ export async function startDashboardService(options: ServiceOptions): Promise<Da
   const ahead = (options.startsAt ?? Date.now()) - Date.now();
   const now = (): number => Date.now() + ahead;
   const scheduler = createScheduler({
-    store: sqliteStore(file, { now }),
+    store: options.store ?? sqliteStore(file, { now }),
     title: "Shop",
     graceSeconds: 1,
     work: options.work,

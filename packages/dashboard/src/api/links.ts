@@ -26,9 +26,14 @@ export const to = {
     })}`,
 };
 
-/** A name as a segment of an API path. A URL loses the segments `.` and `..`, even if encoded. */
-export const segmentOf = (name: string): string =>
-  /^\.\.?$/.test(name) ? `=${name}` : encodeURIComponent(name);
+/**
+ * A name as a segment of an API path. A URL loses the segments `.` and `..`, and a proxy may decode
+ * `%2F`, so such a name follows `=`, with `=` in place of `%`.
+ */
+export function segmentOf(name: string): string {
+  const encoded = encodeURIComponent(name);
+  return /^\.\.?$|^=|\//.test(name) ? `=${encoded.replaceAll("%", "=")}` : encoded;
+}
 
 /** The API path of a Job, or of what follows it there, such as `retry`. */
 export const jobPath = ({ namespace, id }: JobLink, end?: string): string =>

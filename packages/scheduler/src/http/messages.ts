@@ -32,11 +32,13 @@ export function queryOf({ searchParams }: URL, names: readonly string[] | undefi
   return key === undefined ? query : { ...others, key };
 }
 
-/** A URL loses the segments `.` and `..`, so these names are written `=.` and `=..` in a path. */
+/** The form of a name that no URL parser or proxy changes: `=`, and the name with `=` for `%`. */
+const ESCAPED_NAME = /^=(\.\.?$|=3D|.*=2F)/;
+
 export function decodeName(encoded: string): string {
-  if (/^=\.\.?$/.test(encoded)) return encoded.slice(1);
   try {
-    return decodeURIComponent(encoded);
+    const isEscaped = ESCAPED_NAME.test(encoded);
+    return decodeURIComponent(isEscaped ? encoded.slice(1).replaceAll("=", "%") : encoded);
   } catch {
     throw typeError("invalidArgument", `${quote(encoded)} is not URL-encoded: write % as %25`);
   }
