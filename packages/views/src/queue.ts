@@ -23,6 +23,8 @@ export interface Overview {
 export interface HandlerOverview {
   readonly work: string;
   readonly counts: StatusCounts;
+  /** How many of `counts.running` have lost their worker; absent if none has. */
+  readonly lost?: number | undefined;
   /** Since when the oldest queued Job has been due; absent if none is due. */
   readonly oldestDueAt?: At | undefined;
   readonly backlog: Backlog;
@@ -99,7 +101,10 @@ export interface GroupLoad {
   readonly queued: number;
   /** Those of `queued` that are suspended, as in `Backlog`. */
   readonly waiting: number;
+  /** Without the Jobs that have lost their worker. */
   readonly running: number;
+  /** Those that take the place of the queue's limits per group. */
+  readonly ownLimits?: QueueLimits | undefined;
 }
 
 export interface HandlerPause {

@@ -19,6 +19,7 @@ import {
   readJobList,
   readTotals,
 } from "../inspect/list-page.ts";
+import { findNearestGroup } from "../inspect/nearest-group.ts";
 import { type BulkFilter, type BulkVerb, bulkStep } from "../manage/bulk.ts";
 import { readRefusals } from "../manage/refusals.ts";
 import { typeError } from "../model/errors.ts";
@@ -171,6 +172,12 @@ export function queueRoutes(
     post(/^queues\/([^/]+)\/reset-group-limits$/, SCOPE, (_, name, query) =>
       calls.setLimits(name, null, groupOf(query)).then(empty),
     ),
+    get(/^queues\/([^/]+)\/nearest-group$/, SCOPE, async ({ ready }, queue, query) => {
+      const wanted = { namespace: namespaceOf(query), name: groupOf(query).group };
+      const runtime = await ready();
+      const key = `nearest-group ${JSON.stringify([queue, wanted])}`;
+      return { group: await cached(runtime, key, () => findNearestGroup(runtime, queue, wanted)) };
+    }),
     get(/^workers$/, [], () => calls.workers()),
     get(/^jobs\/([^/]+)\/why$/, NAMESPACE, async (_, id, query) => ({
       why: (await calls.whyJob(id, query)) ?? null,

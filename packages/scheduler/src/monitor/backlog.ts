@@ -10,6 +10,8 @@ export interface Waiting extends Scope {
   readonly count: number;
   readonly isEstimate: boolean;
   readonly hasFailedDependency?: boolean | undefined;
+  /** Narrows `ordered`: the Jobs are runs that take turns, in a queue that need not be ordered. */
+  readonly isBehindRun?: boolean | undefined;
   /** Narrows `workersBusy`: the cause is the queue's `perProcess`, and not a lack of slots. */
   readonly isAtProcessLimit?: boolean | undefined;
   /** Set if the cause lies in a shared queue. */
@@ -80,6 +82,7 @@ export const WAIT_REASONS: readonly string[] = Object.keys(PHRASES);
 export function backlogOf(waiting: readonly Waiting[]): Backlog {
   const byReason = groupBy(waiting.filter(countOf), (one) => {
     if (one.hasFailedDependency) return "failed";
+    if (one.isBehindRun) return "behindRun";
     return one.isAtProcessLimit ? "processLimit" : one.reason;
   });
   const causes = [...byReason.values()]
@@ -106,8 +109,9 @@ function summaryOf(causes: readonly BacklogCause[]): string {
 }
 
 function causesOf(sameReason: readonly Waiting[]): readonly BacklogCause[] {
-  const { reason, hasFailedDependency, isAtProcessLimit } = sameReason[0] as Waiting;
+  const { reason, hasFailedDependency, isBehindRun, isAtProcessLimit } = sameReason[0] as Waiting;
   if (hasFailedDependency) return [causeOf(sameReason, "blocked by a failed Job")];
+  if (isBehindRun) return [causeOf(sameReason, "behind an earlier run of their schedule")];
   const phrases = isAtProcessLimit ? AT_PROCESS_LIMIT : PHRASES[reason];
   if (phrases.named === undefined) return [causeOf(sameReason, phrases.plain)];
   const { plain, named, others } = phrases;

@@ -19,6 +19,8 @@ export interface HandlerFacts {
   readonly census: Census;
   /** Those of the whole queue. */
   readonly leases: readonly LeasedJob[];
+  /** Those of the handler's `leases` that have expired. They still count against a limit. */
+  readonly lost: ReadonlySet<LeasedJob>;
   readonly workers: WaitFacts["workers"];
 }
 
@@ -135,18 +137,19 @@ function groupsToCheck(
 function busiestGroups(facts: HandlerFacts, { groups }: Usages): readonly GroupLoad[] {
   // A reservation that counts against a limit has no worker, and its Job is still queued.
   const started = groupBy(
-    facts.leases.filter(({ work, worker }) => worker && work === facts.work),
+    facts.leases.filter((one) => one.worker && one.work === facts.work && !facts.lost.has(one)),
     ({ groupKey }) => groupKey,
   );
   const suspended = groupBy(
     facts.census.rows.filter(({ state }) => state === "snoozed"),
     ({ groupKey }) => groupKey,
   );
-  return Array.from(groups, ([key, { queued }]) => ({
+  return Array.from(groups, ([key, { queued, ownLimits }]) => ({
     key,
     queued,
     waiting: sumOf(suspended.get(key) ?? [], ({ count }) => count),
     running: started.get(key)?.length ?? 0,
+    ownLimits,
   }))
     .filter(({ key }) => key !== NO_GROUP)
     .sort((a, b) => loadOf(b) - loadOf(a) || b.waiting - a.waiting)
@@ -189,7 +192,8 @@ function waitingOf(
   add("unknown", unexamined);
   for (const { state: reason, count, hasFailedDependency } of rows) {
     if (reason === "due") continue;
-    waiting.push({ work, groupKey: NO_GROUP, reason, count, isEstimate, hasFailedDependency });
+    const details = { hasFailedDependency, isBehindRun: reason === "ordered" };
+    waiting.push({ work, groupKey: NO_GROUP, reason, count, isEstimate, ...details });
   }
   const due = rows
     .filter(({ state }) => state === "due")

@@ -19,6 +19,7 @@ import { readRecent } from "./activity.ts";
 import { backlogOf } from "./backlog.ts";
 import { NOTHING_QUEUED, oldestOf, takeCensus, withWoken } from "./census.ts";
 import { type HandlerFacts, type HandlerLoad, readLoads } from "./handler-load.ts";
+import { findLost } from "./lost.ts";
 
 /** Every handler's entry repeats those of its queue. */
 const LISTED_HANDLERS = 10;
@@ -34,6 +35,12 @@ export async function readOverview(store: InternalStore): Promise<Overview> {
   const leasesByHandler = groupBy(leases, ({ work }) => work);
   const leasesByWorker = groupBy(leases, ({ worker }) => worker);
   const workers = await flow.workers();
+  const live = new Set(workers.map(({ id }) => id));
+  const unlisted = leases.filter(({ worker }) => !live.has(worker));
+  const lost = groupBy(
+    (await findLost(store, unlisted)).flatMap((loss) => loss.leases),
+    ({ work }) => work,
+  );
   const records = await flow.handlers();
   const directory = queueDirectory(records);
   const declared = new Map(records.map(({ work, limits }) => [work, limits]));
@@ -53,6 +60,7 @@ export async function readOverview(store: InternalStore): Promise<Overview> {
       paused: new Set(ofQueue(queue, pauses).map(({ groupKey }) => groupKey)),
       census: withWoken(censuses.get(work) ?? NOTHING_QUEUED, woken.get(work) ?? []),
       leases: ofQueue(queue, leasesByHandler),
+      lost: new Set(lost.get(work)),
       workers: slotsFor(work, queue, workers, leasesByWorker),
     };
   });
@@ -67,6 +75,7 @@ export async function readOverview(store: InternalStore): Promise<Overview> {
     return {
       work,
       counts: { ...(counts.get(work) ?? NO_JOBS), pending: backlog.queued },
+      lost: lost.get(work)?.length,
       oldestDueAt: dueAt <= now ? isoText(dueAt) : undefined,
       backlog,
       queue: queueOf(queue, declared.get(queue.name)),

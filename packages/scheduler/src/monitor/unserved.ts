@@ -6,12 +6,11 @@ import { GRACE_MS } from "../inspect/overdue.ts";
 import { findWoken } from "../inspect/woken.ts";
 import { earliest, groupBy, sumOf } from "../model/collections.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
-import { leaseExpiredAt } from "../model/phase.ts";
 import type { WaitingWork } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { LeasedJob } from "../stores/flow.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { readRecent } from "./activity.ts";
+import { findLost } from "./lost.ts";
 import { readOverview } from "./overview.ts";
 
 /** Jobs of one handler that no running worker has. */
@@ -48,9 +47,9 @@ export async function findUnserved(
   const isOld = ({ since = Infinity }: Oldest): boolean => since <= store.now() - GRACE_MS;
   if (leases.length === 0 && !oldest.some(isOld)) return [];
   const served = new Set((await store.flow.workers()).flatMap(({ works }) => works));
-  const lost = await findLost(
-    store,
-    leases.filter(({ work }) => !served.has(work)),
+  const orphaned = leases.filter(({ work }) => !served.has(work));
+  const lost = (await findLost(store, orphaned)).map(
+    ({ work, leases, since }): Unserved => ({ work, count: leases.length, since }),
   );
   const due = await findDue(runtime, oldest, served, new Set(lost.map(({ work }) => work)));
   const all = [...lost, ...due];
@@ -72,21 +71,6 @@ export async function findUnserved(
       message: `no running worker has ${nameHandlers(works)}${losses}`,
     },
   ];
-}
-
-/** A worker renews all its leases together, so one Job of each worker and handler is read. */
-async function findLost(
-  store: InternalStore,
-  leases: readonly LeasedJob[],
-): Promise<readonly Unserved[]> {
-  const orphaned = leases.filter(({ worker }) => worker !== "");
-  const lost: Unserved[] = [];
-  for (const own of groupBy(orphaned, ({ work, worker }) => `${worker} ${work}`).values()) {
-    const [job] = await store.loadJobs([own[0] as LeasedJob]);
-    const since = job && leaseExpiredAt(job, store.now());
-    if (job && since !== undefined) lost.push({ work: job.work, count: own.length, since });
-  }
-  return lost;
 }
 
 /** The grace period does not apply to the handlers in `withLoss`, which have lost a worker. */

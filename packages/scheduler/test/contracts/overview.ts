@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ActivitySeries, Overview } from "@mesh/views";
 import { describe, expect, it } from "vitest";
 import { defineWork } from "../../src/index.ts";
+import { claimJobs } from "../support/claims.ts";
 import { failWith, hang, type MakeStore, START, serviceOn } from "../support/dashboard.ts";
 import { intercept } from "../support/intercept.ts";
 import { waitUntil } from "../support/time.ts";
@@ -172,6 +173,60 @@ function overview(make: MakeStore): void {
       ["rateLimit"],
     ]);
     expect(handlers.slice(4).map(({ limits }) => limits[0]?.used)).toEqual([1, 2]);
+  });
+
+  it("counts the running Jobs whose lease has expired as lost", async () => {
+    const { store, enqueue, get, clock } = await serviceOn(make, { work: { sync: hang } });
+    await enqueue(3, () => ({ work: "sync", group: "acme" }));
+    await claimJobs(store, { works: ["sync"], worker: "dead", limit: 2, leaseMs: 1_000 });
+    await claimJobs(store, { works: ["sync"], worker: "unlisted", limit: 1, leaseMs: HOUR });
+    expect((await get("queue/overview")).handlers[0]).not.toHaveProperty("lost");
+    clock.now += 1_000;
+    expect((await get("queue/overview")).handlers).toMatchObject([
+      { counts: { running: 3 }, lost: 2, groups: [{ group: acme, running: 1 }] },
+    ]);
+  });
+
+  it("says that runs which take turns are behind a run of their schedule", async () => {
+    const { scheduler, get, clock } = await serviceOn(make, { work: { sync: hang } });
+    await scheduler.apply({
+      name: "hourly",
+      schedule: "0 * * * *",
+      concurrencyPolicy: "Forbid",
+      jobTemplate: { work: "sync" },
+    });
+    await scheduler.backfill("hourly", { from: clock.now - 3.5 * HOUR, to: clock.now - 1 });
+    await scheduler.start();
+    await waitUntil(async () => (await scheduler.counts()).sync?.running === 1);
+    expect((await get("queue/overview")).backlog.summary).toBe(
+      "2 queued: 2 behind an earlier run of their schedule",
+    );
+  });
+
+  it("finds the group of a queue that a name most likely means", async () => {
+    const work = { a: { queue: "shared", handler() {} }, b: { queue: "shared", handler() {} } };
+    const options = { work: { ...work, other() {} }, queues: { shared: {} } };
+    const { scheduler, enqueue, get } = await serviceOn(make, options);
+    const long = "x".repeat(50);
+    await scheduler.enqueue({ work: "a", group: "finished" });
+    await scheduler.runDue();
+    await enqueue(30, (i) => ({ work: "b", group: `tenant-${i}` }));
+    await scheduler.enqueue({ work: "a", group: long });
+    await scheduler.enqueue({ work: "a", group: "acme" }, { namespace: "shop" });
+    await scheduler.enqueue({ work: "other", group: "elsewhere" });
+    for (const [group, name, namespace = "default"] of [
+      ["tenant-29", "tenant-29"],
+      ["Tenant-2", "tenant-2"],
+      ["tennant-17", "tenant-17"],
+      ["finished", "finished"],
+      ["Finished", "finished"],
+      [long.toUpperCase(), long],
+      ["acme", "acme", "shop"],
+      ["elsewhere", undefined],
+    ]) {
+      const found = await get("queues/shared/nearest-group", { group });
+      expect(found.group, group).toEqual(name && { namespace, name });
+    }
   });
 
   it("links a waiting Job to what blocks it", async () => {
