@@ -1,5 +1,6 @@
 import { CRON_DIALECTS, type CronDialect, describeCron, safeParseSchedule } from "@mesh/cron";
 import { convertCrontab } from "@mesh/cron/crontab";
+import { nearestName } from "@mesh/input";
 
 /** One meaning of a refused text, and the dialects in which it has that meaning. */
 export interface Correction {
@@ -33,6 +34,25 @@ export function correctionsOf(text: string): readonly Correction[] {
       return [];
     return readingsOf(line.schedule, [dialect]).map((one) => ({ ...one, timeZone: line.timeZone }));
   });
+}
+
+/** A first word such as `@dayly`, the macro that it most likely means, and the text with that. */
+export interface MisspeltMacro {
+  readonly typed: string;
+  readonly meant: string;
+  readonly corrected: string;
+}
+
+/** Without a dialect, the macros are those of a crontab. */
+export function misspeltMacro(
+  text: string,
+  dialect: CronDialect = "vixie",
+): MisspeltMacro | undefined {
+  const [typed] = /^@\w+/.exec(text.trim()) ?? [];
+  if (typed === undefined) return undefined;
+  const result = safeParseSchedule(typed, { dialect });
+  const meant = result.ok ? undefined : nearestName(typed, result.diagnostics[0]?.allowed ?? []);
+  return meant === undefined ? undefined : { typed, meant, corrected: text.replace(typed, meant) };
 }
 
 function readingsOf(expression: string, candidates: Correction["dialects"]): readonly Correction[] {

@@ -2,7 +2,7 @@ import { CRON_DIALECTS, type CronDialect, type Diagnostic } from "@mesh/cron";
 import { useMemo, useState } from "preact/hooks";
 import { viewerZone } from "../format/times.ts";
 import type { Reading } from "./clock-changes.ts";
-import type { Correction } from "./corrections.ts";
+import type { Correction, MisspeltMacro } from "./corrections.ts";
 import { sentence } from "./dialects.ts";
 
 // The fields of "Try an expression", each with its error and suggested fixes.
@@ -90,6 +90,19 @@ export function ParseError({ text, error, corrections, onTry }: ParseErrorProps)
         </p>
       ))}
     </>
+  );
+}
+
+export function MacroError(props: { readonly macro: MisspeltMacro; readonly onFix: () => void }) {
+  const { typed, meant } = props.macro;
+  return (
+    <p>
+      <span class="bad">{typed} is not a known macro.</span> Did you mean{" "}
+      <button type="button" class="code" onClick={props.onFix}>
+        {meant}
+      </button>
+      ?
+    </p>
   );
 }
 

@@ -1,5 +1,5 @@
 import { type CronSchedule, type Instant, localTime, occurrencesBetween } from "@mesh/cron";
-import { clock, DAY, day, fromNow, seconds, viewerZone } from "../format/times.ts";
+import { clock, DAY, day, fromNow, seconds, viewerZone, weekdayTime } from "../format/times.ts";
 import {
   type ClockChange,
   hasFixedTime,
@@ -67,7 +67,7 @@ export function NextTimes({ cron, reading, now }: ResultProps) {
                     {fold === "second" && " again"}
                   </td>
                   <td class="quiet">{offset}</td>
-                  {isAway && <td class="quiet">{time(at)}</td>}
+                  {isAway && <td class="quiet">{weekdayTime(at, viewerZone, cron.hasSeconds)}</td>}
                   <td class="quiet">{fromNow(at, now).replace(/(\d\d d) .*/, "$1")}</td>
                 </tr>
               );

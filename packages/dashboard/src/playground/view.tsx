@@ -11,7 +11,7 @@ import "../styles/playground.css";
 import { useNow } from "../api/connection.ts";
 import { MINUTE, viewerZone } from "../format/times.ts";
 import { clockChanges, type Reading } from "./clock-changes.ts";
-import { correctionsOf } from "./corrections.ts";
+import { correctionsOf, misspeltMacro } from "./corrections.ts";
 import { readElsewhere, sentence } from "./dialects.ts";
 import {
   type Choice,
@@ -19,6 +19,7 @@ import {
   DialectFields,
   dialectOf,
   LineField,
+  MacroError,
   ParseError,
   ZoneField,
 } from "./fields.tsx";
@@ -101,14 +102,12 @@ export function TryView(props: TryProps) {
   const cron = result.ok ? result.value : undefined;
   const error = isEmpty || result.ok ? undefined : result.diagnostics[0];
   const corrections = useMemo(() => (error ? correctionsOf(expression) : []), [result]);
+  const macro = error && misspeltMacro(expression, dialect);
   const zone = useMemo(() => admitTimeZone(form.timeZone), [form.timeZone]);
-  // While a zone is being typed, the result stays as it was.
-  const known = useRef(home);
-  if (zone.ok) known.current = zone.value;
-  const timeZone = known.current;
+  const timeZone = zone.ok ? zone.value : undefined;
   const status = useRef<HTMLDivElement>(null);
   const onTry = (next: Choice): void => {
-    change({ ...DEFAULTS, ...next, timeZone: next.timeZone ?? timeZone });
+    change({ ...DEFAULTS, ...next, timeZone: next.timeZone ?? form.timeZone });
     // The button that was pressed may be gone.
     status.current?.focus();
   };
@@ -132,7 +131,13 @@ export function TryView(props: TryProps) {
                   {sentence(message)}
                 </p>
               ))}
-            {error && (
+            {macro && (
+              <MacroError
+                macro={macro}
+                onFix={() => onTry({ ...form, expression: macro.corrected })}
+              />
+            )}
+            {error && !macro && (
               <ParseError text={expression} error={error} corrections={corrections} onTry={onTry} />
             )}
           </div>
@@ -149,12 +154,11 @@ export function TryView(props: TryProps) {
             error={zone.ok ? undefined : zone.diagnostics[0]}
             onZone={(name) => change({ timeZone: name })}
           />
-          {cron && <CopyLink params={writeForm({ ...form, timeZone })} />}
+          {cron && timeZone && <CopyLink params={writeForm({ ...form, timeZone })} />}
         </div>
       </div>
-      {isEmpty ? (
-        <Examples onTry={onTry} />
-      ) : (
+      {isEmpty && <Examples onTry={onTry} />}
+      {!isEmpty && timeZone && (
         <Result
           cron={cron}
           onTry={onTry}

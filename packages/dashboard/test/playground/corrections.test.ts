@@ -1,6 +1,6 @@
 import { describeCron, parseSchedule } from "@mesh/cron";
 import { describe, expect, it } from "vitest";
-import { correctionsOf } from "../../src/playground/corrections.ts";
+import { correctionsOf, misspeltMacro } from "../../src/playground/corrections.ts";
 
 describe("what is offered for a refused expression", () => {
   it.each([
@@ -46,4 +46,14 @@ describe("what is offered for a refused expression", () => {
   ])("%s: there is nothing to offer", (text) => {
     expect(correctionsOf(text)).toEqual([]);
   });
+});
+
+it.each([
+  ["@dayly", "@daily"],
+  ["@Hourly /usr/bin/report", "@hourly /usr/bin/report"],
+  ["@daily", undefined],
+  ["@reboot", undefined],
+  ["@every 5m", undefined],
+])("the macro in %s is corrected to %s", (text, corrected) => {
+  expect(misspeltMacro(text)?.corrected).toBe(corrected);
 });
