@@ -125,7 +125,12 @@ inChromium("the dashboard of a queue", () => {
           until: new Date(`${year}-01-05T09:00Z`),
         });
         await doAction(page, "Resume group acme");
-        await doAction(page, "Pause a group", { Group: "idle & new" });
+        await incident.scheduler.enqueue({
+          work: "sync-crm",
+          group: "idle & new",
+          delaySeconds: 3600,
+        });
+        await doAction(page, "Pause a group", { "Group name": "idle & new" });
         await waitForText(page, "Group idle & new is paused until resumed");
         expect((await why())?.reason).toBe("groupLimit");
 

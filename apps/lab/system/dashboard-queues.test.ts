@@ -47,7 +47,7 @@ inChromium("queues in the dashboard", () => {
     for (const label of ["starts", "per seconds"]) await dialog.getByLabel(label).fill("");
     await dialog.getByLabel("in total").fill("0");
     await button(dialog, "Set limits of queue media").click();
-    expect(await dialog.getByRole("alert").textContent()).toContain("global");
+    expect(await dialog.getByRole("alert").textContent()).toContain("use Pause");
     expect((await queue("media"))?.limits.rateLimit).toMatchObject({ starts: 1 });
     await expectUsableInEveryLook(page);
     await dialog.getByLabel("in total").fill("8");
@@ -60,6 +60,7 @@ inChromium("queues in the dashboard", () => {
     const { page, errors, scheduler } = await open("#/overview?work=thumbnail");
     const group = "<b>007</b> & co";
     const own = async () => (await scheduler.groupLimits("media", { group })).items[0]?.limits;
+    await scheduler.enqueue({ work: "transcode", group });
     await doAction(page, "Set a group's limits", { "Group name": group, "at a time": "3" });
     expect(await own()).toEqual({ concurrency: { perGroup: 3 } });
     const rateLimit = { starts: 10, perSeconds: 60 };

@@ -123,7 +123,7 @@ function View({ route, about }: { readonly route: Router; readonly about: About 
   if (view === "nodes" && about.parts.includes("nodes")) return <NodesView />;
   if (view === "workers" && hasQueue) return <WorkersView params={params} />;
   if (view === "overview" && hasQueue)
-    return <OverviewView params={params} onParams={pushParams} />;
+    return <OverviewView params={params} pushParams={pushParams} replaceParams={replaceParams} />;
   if (view === "jobs") {
     return name === "" ? (
       <JobsView

@@ -10,6 +10,16 @@ export interface Field {
   readonly value?: number | boolean | undefined;
 }
 
+/** A mistake in the field with the name `field`. The dialog shows it there. */
+export class FieldError extends Error {
+  override readonly name = "FieldError";
+  readonly field: string;
+  constructor(field: string, message: string) {
+    super(message);
+    this.field = field;
+  }
+}
+
 /** Lets a long operation report its progress, and the user stop it. */
 export interface Control {
   readonly signal: AbortSignal;

@@ -33,7 +33,9 @@ export function ActivityCharts(props: {
               key={name}
               type="button"
               aria-pressed={name === range}
-              onClick={() => onParams(queryFor(name))}
+              onClick={() =>
+                onParams(new URLSearchParams({ ...Object.fromEntries(params), range: name }))
+              }
             >
               {label}
             </button>

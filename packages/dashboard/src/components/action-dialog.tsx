@@ -1,6 +1,12 @@
 import { formatCount } from "@mesh/views";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { Action, Field, Outcome, Proposal } from "../api/actions.ts";
+import {
+  type Action,
+  type Field,
+  FieldError,
+  type Outcome,
+  type Proposal,
+} from "../api/actions.ts";
 import { RequestError } from "../api/connection.ts";
 import { ErrorMessage, onPropose, ProgressBar } from "./kit.tsx";
 
@@ -137,7 +143,7 @@ function useConfirmation({ proposal, onResult, onClose }: ConfirmationProps) {
       (error: Error) => {
         if (!action.fields || stopped.signal.aborted) return finish(failure(action, error));
         // The form stays open, so that its input can be corrected.
-        setRefusal(new Error(explain(error)));
+        setRefusal(error instanceof FieldError ? error : new Error(explain(error)));
         setPhase("asking");
       },
     );
@@ -155,6 +161,7 @@ function Confirmation(props: ConfirmationProps) {
   const { dialog, action, phase, done, refusal, submit, stop, close } = useConfirmation(props);
   const { name, will, scope = [], fields = [], total, isDanger } = action;
   const isCounting = "count" in action;
+  const wrong = refusal instanceof FieldError ? refusal.field : undefined;
   const hasProgress = phase !== "asking" && total !== undefined;
   return (
     <dialog ref={dialog} class="card confirmation" aria-labelledby="action" onClose={close}>
@@ -176,9 +183,13 @@ function Confirmation(props: ConfirmationProps) {
       {hasProgress && <ProgressBar done={done} total={total} />}
       <form onSubmit={submit}>
         {fields.map((field) => (
-          <Input key={field.name} field={field} />
+          <Input
+            key={field.name}
+            field={field}
+            error={field.name === wrong ? refusal : undefined}
+          />
         ))}
-        <ErrorMessage error={refusal} />
+        {wrong === undefined && <ErrorMessage error={refusal} />}
         <div class="row end">
           <button type="button" onClick={hasProgress ? stop : close}>
             {hasProgress ? "Stop" : "Go back"}
@@ -196,15 +207,31 @@ function Confirmation(props: ConfirmationProps) {
   );
 }
 
-function Input({ field: { name, label, type, value } }: { readonly field: Field }) {
+function Input({ field, error }: { readonly field: Field; readonly error: Error | undefined }) {
+  const { name, label, type, value } = field;
+  const input = useRef<HTMLInputElement>(null);
+  useLayoutEffect(() => error && input.current?.focus(), [error]);
   const attributes =
     type === "checkbox"
       ? { type, value: "true", defaultChecked: value === true }
       : { type, step: type === "number" ? "any" : undefined, defaultValue: value?.toString() };
   return (
-    <label class={`field ${type}`}>
-      {label}
-      <input name={name} {...attributes} />
-    </label>
+    <>
+      <label class={`field ${type}`}>
+        {label}
+        <input
+          ref={input}
+          name={name}
+          aria-invalid={error !== undefined}
+          aria-describedby={error && "field-error"}
+          {...attributes}
+        />
+      </label>
+      {error && (
+        <p id="field-error" class="bad" role="alert">
+          {error.message}
+        </p>
+      )}
+    </>
   );
 }

@@ -107,6 +107,10 @@ export function Empty(props: { readonly class?: string; readonly children: Compo
 export const Loading = () =>
   useIsUnreliable() ? null : <p class="card quiet loading">Loading…</p>;
 
+/** Says that a card's rows are held still, and would differ by now. */
+export const PausedNote = ({ isBehind }: { readonly isBehind: boolean }) =>
+  isBehind ? <span class="stale-note quiet">Updates paused</span> : null;
+
 export const zoneName = viewerZone.replaceAll("_", " ");
 
 export const ProgressBar = ({ done, total }: { readonly done: number; readonly total: number }) => (

@@ -2,14 +2,21 @@ import {
   type Backlog,
   type BacklogCause,
   formatCount,
+  type GroupName,
   type HandlerOverview,
   type Overview,
 } from "@mesh/views";
+import { useMemo } from "preact/hooks";
 import { useData } from "../api/data.ts";
+import { groupBy } from "../api/folds.ts";
+import type { JobFilter } from "../api/job-filter.ts";
 import { to } from "../api/links.ts";
-import { Empty } from "../components/kit.tsx";
-import { listOfCause } from "./cause-lists.ts";
-import { queuedOf } from "./counts.tsx";
+import { Empty, PausedNote } from "../components/kit.tsx";
+import { useSteady } from "../components/steady.ts";
+import { listOfCause, queuedFilter } from "./cause-lists.ts";
+import { formatEstimate, queuedOf } from "./counts.tsx";
+import { groupFilter, groupKey, groupLabel } from "./groups.ts";
+import { queueLabel } from "./queues.ts";
 
 const TONES = ["strong", "warning", "faint", "teal"];
 const toneAt = (index: number): string => `tone-${TONES[index] ?? "rest"}`;
@@ -40,25 +47,93 @@ export function Cause(props: {
 export const queuedCauses = ({ causes }: Backlog): readonly BacklogCause[] =>
   causes.filter(({ reason }) => reason !== "snoozed");
 
-/** Why the queued Jobs wait, in one line over a bar of each cause's share. */
+/** A group that has more than half of the queued Jobs of a limited queue. */
+export interface MainGroup {
+  readonly group: GroupName;
+  readonly count: number;
+  /** The queued Jobs of all groups. */
+  readonly total: number;
+  readonly isEstimate: boolean;
+  /** The handler or queue, in words and as a filter. */
+  readonly label: string;
+  readonly scope: JobFilter;
+}
+
+/**
+ * The main group among some handlers of one queue. The causes may not name it: they name a group
+ * only while that is at its own limit, and the limit of the whole queue can hold it back first.
+ */
+export function mainGroupOf(handlers: readonly HandlerOverview[]): MainGroup | undefined {
+  const [first] = handlers;
+  if (first === undefined || first.limits.length === 0) return undefined;
+  const total = handlers.reduce((sum, { backlog }) => sum + queuedOf(backlog), 0);
+  const loads = handlers.flatMap(({ groups }) => groups);
+  for (const own of groupBy(loads, ({ group }) => groupKey(group)).values()) {
+    const count = own.reduce((sum, load) => sum + queuedOf(load), 0);
+    if (count <= total / 2 || count < 2) continue;
+    const isWhole = handlers.length > 1;
+    return {
+      group: own[0].group,
+      count,
+      total,
+      isEstimate: handlers.some(({ backlog }) => backlog.isEstimate),
+      label: isWhole ? queueLabel(first) : first.work,
+      scope: {
+        ...(isWhole ? { queue: first.queue.name } : { work: first.work }),
+        ...queuedFilter(own.some(({ waiting }) => waiting > 0)),
+      },
+    };
+  }
+  return undefined;
+}
+
+/** `Group acme has 90 of the 100 queued Jobs`, with a link to them. */
+export function MainGroupNote({ main }: { readonly main: MainGroup }) {
+  const { group, count, total, isEstimate, scope } = main;
+  return (
+    <>
+      Group {groupLabel(group)} has{" "}
+      <a href={to.jobList({ status: "pending", ...scope, ...groupFilter(group) })}>
+        {(isEstimate ? formatEstimate : formatCount)(count)} of the {formatCount(total)} queued Jobs
+      </a>
+    </>
+  );
+}
+
+/** The rows of the handlers name the main groups of further queues. */
+const SHOWN_MAIN_GROUPS = 3;
+
+/** Why the queued Jobs wait, in one line over a bar of each cause's share, and whose they are. */
 export function BacklogCard(props: {
   readonly backlog: Backlog;
   readonly handlers: readonly HandlerOverview[];
   readonly work?: string | undefined;
 }) {
-  const { isEstimate } = props.backlog;
-  const queued = queuedOf(props.backlog);
-  const causes = mainCauses(queuedCauses(props.backlog));
+  const latest = useMemo(() => props, [props.backlog]);
+  const {
+    value = latest,
+    isBehind,
+    listeners,
+  } = useSteady(queuedOf(latest.backlog) > 0 ? latest : undefined);
+  const { backlog, handlers, work } = value;
+  const { isEstimate } = backlog;
+  const queued = queuedOf(backlog);
+  const causes = mainCauses(queuedCauses(backlog));
+  const mainGroups = [...groupBy(handlers, ({ queue }) => queue.name).values()]
+    .flatMap((own) => mainGroupOf(own) ?? [])
+    .sort((a, b) => b.count - a.count)
+    .slice(0, SHOWN_MAIN_GROUPS);
   if (queued === 0) return <Empty class="card calm">No Jobs are queued.</Empty>;
   return (
-    <section class="card backlog" aria-label="Backlog">
+    <section class="card backlog" aria-label="Backlog" {...listeners}>
+      <PausedNote isBehind={isBehind} />
       <p>
         <strong>{formatCount(queued)} queued:</strong>{" "}
         {causes.map((cause, index) => (
           <>
             <span class="backlog-cause">
               <i class={`swatch ${toneAt(index)}`} />
-              <Cause cause={cause} handlers={props.handlers} work={props.work} />
+              <Cause cause={cause} handlers={handlers} work={work} />
               {index < causes.length - 1 ? "," : ""}
             </span>{" "}
           </>
@@ -70,6 +145,11 @@ export function BacklogCard(props: {
           <i key={index} class={toneAt(index)} title={text} style={{ flexGrow: count }} />
         ))}
       </div>
+      {mainGroups.map((main) => (
+        <p key={main.label} class="backlog-group">
+          <MainGroupNote main={main} /> of {main.label}.
+        </p>
+      ))}
     </section>
   );
 }

@@ -2,6 +2,7 @@ import {
   type Backlog,
   formatCount,
   formatDuration,
+  type HandlerOverview,
   type JobStatus,
   type StatusCounts,
 } from "@mesh/views";
@@ -25,17 +26,24 @@ export const ageOf = (dueAt: string | undefined, asOf: string): string =>
 export const queuedOf = ({ queued, waiting }: Pick<Backlog, "queued" | "waiting">): number =>
   queued - waiting;
 
+/** The counts and the leases are read one after the other, so they can disagree for a moment. */
+export const runningOf = ({ counts, lost = 0 }: Pick<HandlerOverview, "counts" | "lost">): number =>
+  Math.max(0, counts.running - lost);
+
 const WAITING = { status: "pending", waiting: "snoozed" } as const;
 
 /** A tile for each status, linked to its Jobs, and tiles for the oldest and the waiting Jobs. */
 export function Totals(props: {
   readonly counts: StatusCounts;
+  /** How many of `counts.running` have lost their worker. */
+  readonly lost?: number | undefined;
   readonly backlog: Backlog;
   readonly oldestAge: string;
   readonly work?: string | undefined;
 }) {
-  const { backlog, oldestAge, work } = props;
-  const counts = { ...props.counts, pending: queuedOf(backlog) };
+  const { backlog, oldestAge, work, lost = 0 } = props;
+  const running = runningOf(props);
+  const counts = { ...props.counts, pending: queuedOf(backlog), running };
   const format = backlog.isEstimate && backlog.waiting > 0 ? formatEstimate : formatCount;
   const [queued, ...others] = (Object.keys(STATUS_LABELS) as JobStatus[]).map((status) => (
     <a
@@ -50,6 +58,7 @@ export function Totals(props: {
       {STATUS_LABELS[status]}{" "}
       <strong class={status === "failed" && counts.failed > 0 ? "bad" : ""}>
         {(status === "pending" ? format : formatCount)(counts[status])}
+        {status === "running" && lost > 0 && <small class="bad"> {formatCount(lost)} lost</small>}
       </strong>
     </a>
   ));
@@ -72,7 +81,7 @@ export function Totals(props: {
 }
 
 /** Rounds down to three significant digits, as the server does in the backlog's causes. */
-function formatEstimate(count: number): string {
+export function formatEstimate(count: number): string {
   const unit = 10 ** Math.max(0, String(count).length - 3);
   return `about ${formatCount(count - (count % unit))}`;
 }
@@ -83,8 +92,10 @@ export function CountCell(props: {
   readonly count: number;
   readonly filter: JobFilter;
   readonly isEstimate?: boolean | undefined;
+  /** Further Jobs of the same list, whose worker is lost. */
+  readonly lost?: number | undefined;
 }) {
-  const { status, count, filter, isEstimate } = props;
+  const { status, count, filter, isEstimate, lost } = props;
   const href = to.jobList({ ...(status === "waiting" ? WAITING : { status }), ...filter });
   return (
     <td class="figure" data-label={status === "waiting" ? "Waiting" : STATUS_LABELS[status]}>
@@ -95,6 +106,14 @@ export function CountCell(props: {
           {isEstimate ? formatEstimate(count) : formatCount(count)}
         </a>
       )}
+      {lost ? (
+        <small>
+          {" "}
+          <a class="bad" href={href}>
+            {formatCount(lost)} lost
+          </a>
+        </small>
+      ) : null}
     </td>
   );
 }

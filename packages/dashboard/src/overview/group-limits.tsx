@@ -1,19 +1,22 @@
-import {
-  formatCount,
-  type GroupLimitsList,
-  type GroupName,
-  type HandlerOverview,
-  type QueueLimits,
-} from "@mesh/views";
+import type { GroupLimitsList, GroupName, HandlerOverview, QueueLimits } from "@mesh/views";
 import { useState } from "preact/hooks";
 import type { Action, Field } from "../api/actions.ts";
 import { post } from "../api/connection.ts";
 import { useData } from "../api/data.ts";
 import { withQuery } from "../api/job-filter.ts";
 import { to } from "../api/links.ts";
-import { ActionButton, Empty } from "../components/kit.tsx";
-import { groupFilter, groupKey, groupLabel } from "./groups.ts";
-import { changedLimits, describeLimits, queueLabel, queuePath, queueScope } from "./queues.ts";
+import { ActionButton, Empty, PausedNote } from "../components/kit.tsx";
+import { useSteadyRows } from "../components/steady.ts";
+import { findTypedGroup, GROUP_FIELDS, groupFilter, groupKey, groupLabel } from "./groups.ts";
+import {
+  changedLimits,
+  checkLimits,
+  describeLimits,
+  describeOwnLimits,
+  queueLabel,
+  queuePath,
+  queueScope,
+} from "./queues.ts";
 
 const PAGE_SIZE = "20";
 
@@ -47,14 +50,17 @@ export function GroupLimitsTable({ handler }: { readonly handler: HandlerOvervie
       {value && items.length === 0 && (
         <Empty>No {cursors.length > 0 && "further "}group has its own limits.</Empty>
       )}
-      {items.length > 0 && <Table handler={handler} items={items} />}
+      {items.length > 0 && <Table key={query.cursor} handler={handler} items={items} />}
     </section>
   );
 }
 
 function Table(props: { readonly handler: HandlerOverview } & Pick<GroupLimitsList, "items">) {
   const { handler, items } = props;
-  const rows = items.map(({ namespace, group: name, limits }) => {
+  const steady = useSteadyRows(items, ({ namespace, group }) =>
+    groupKey({ namespace, name: group }),
+  );
+  const rows = steady.rows.map(({ namespace, group: name, limits }) => {
     const group = { namespace, name };
     const subject = <span class="hidden"> group {groupLabel(group)}</span>;
     return (
@@ -64,7 +70,7 @@ function Table(props: { readonly handler: HandlerOverview } & Pick<GroupLimitsLi
             {groupLabel(group)}
           </a>
         </th>
-        <td>{describeOwnLimits(limits)}</td>
+        <td>{describeOwnLimits(limits, handler)}</td>
         <td class="record-action">
           <ActionButton action={edit(handler, group, limits)}>Edit{subject}</ActionButton>{" "}
           <ActionButton action={reset(handler, group, limits)}>Reset{subject}</ActionButton>
@@ -73,7 +79,8 @@ function Table(props: { readonly handler: HandlerOverview } & Pick<GroupLimitsLi
     );
   });
   return (
-    <div class="card records">
+    <div class="card records" {...steady.listeners}>
+      <PausedNote isBehind={steady.isBehind} />
       <table>
         <thead>
           <tr>
@@ -90,12 +97,6 @@ function Table(props: { readonly handler: HandlerOverview } & Pick<GroupLimitsLi
   );
 }
 
-/** `5 at a time, 10 starts in 1m` */
-function describeOwnLimits({ concurrency, rateLimit }: QueueLimits): string {
-  const slots = concurrency?.perGroup && `${formatCount(concurrency.perGroup)} at a time`;
-  return [slots, rateLimit && describeLimits({ rateLimit })].filter(Boolean).join(", ");
-}
-
 const EFFECT = "The limits of the whole queue still apply, and running Jobs finish.";
 
 const scopeOf = (handler: HandlerOverview): NonNullable<Action["scope"]> => [
@@ -106,7 +107,7 @@ const scopeOf = (handler: HandlerOverview): NonNullable<Action["scope"]> => [
 const fieldsOf = ({ concurrency, rateLimit }: QueueLimits): readonly Field[] => [
   {
     name: "perGroup",
-    label: "Running at a time (perGroup)",
+    label: "Running at a time",
     type: "number",
     value: concurrency?.perGroup,
   },
@@ -125,14 +126,10 @@ const setByName = (handler: HandlerOverview): Action => ({
     `These replace the limits per group of ${queueLabel(handler)} for one group. ` +
     `An empty field changes nothing. ${EFFECT}`,
   scope: scopeOf(handler),
-  fields: [
-    { name: "group", label: "Group name", type: "text" },
-    { name: "namespace", label: "Namespace (optional)", type: "text" },
-    ...fieldsOf({}),
-  ],
-  async run({ group, namespace = "default", ...form }) {
-    if (group === undefined) throw new Error("Enter the name of the group.");
-    return send(handler, { namespace, name: group }, changedLimits({}, form));
+  fields: [...GROUP_FIELDS, ...fieldsOf({})],
+  async run(form) {
+    const { group, label } = await findTypedGroup(handler, form);
+    return send(handler, group, changedLimits({}, form), label);
   },
 });
 
@@ -147,7 +144,7 @@ const edit = (handler: HandlerOverview, group: GroupName, limits: QueueLimits): 
 const reset = (handler: HandlerOverview, group: GroupName, limits: QueueLimits): Action => ({
   name: `Reset limits of group ${groupLabel(group)}`,
   will: "The queue's limits per group apply to it again. Running Jobs finish.",
-  scope: [...scopeOf(handler), ["Own limits", describeOwnLimits(limits)]],
+  scope: [...scopeOf(handler), ["Own limits", describeOwnLimits(limits, handler)]],
   async run() {
     await post(withQuery(`${queuePath(handler)}/reset-group-limits`, groupFilter(group)));
     return `The limits of group ${groupLabel(group)} are those of the queue.`;
@@ -158,9 +155,11 @@ async function send(
   handler: HandlerOverview,
   group: GroupName,
   changes: Readonly<Record<string, string>>,
+  label: string = groupLabel(group),
 ): Promise<string> {
   if (Object.keys(changes).length === 0) return "No limit was changed.";
+  checkLimits(changes, handler.queue.limits);
   const query = { ...groupFilter(group), ...changes };
   await post(withQuery(`${queuePath(handler)}/group-limits`, query));
-  return `The limits of group ${groupLabel(group)} were changed.`;
+  return `Changed the limits of group ${label}.`;
 }

@@ -1,23 +1,29 @@
 import type { HandlerOverview } from "@mesh/views";
 import { to } from "../api/links.ts";
-import { ActionButton, Empty } from "../components/kit.tsx";
+import { ActionButton, Empty, PausedNote } from "../components/kit.tsx";
+import { useSteadyRows } from "../components/steady.ts";
 import { queuedFilter } from "./cause-lists.ts";
 import { CountCell, queuedOf } from "./counts.tsx";
 import { groupFilter, groupKey, groupLabel } from "./groups.ts";
 import { PauseButton, pauseGroupByName, pauseOf } from "./pauses.tsx";
+import { describeOwnLimits } from "./queues.ts";
 
 /** The groups with the most queued and running Jobs of a handler. */
 export function GroupTable({ handler }: { readonly handler: HandlerOverview }) {
   const { work, groups } = handler;
   const { isEstimate } = handler.backlog;
-  const rows = groups.map((load) => {
-    const { group, waiting, running } = load;
+  const steady = useSteadyRows(groups, ({ group }) => groupKey(group));
+  const rows = steady.rows.map((load) => {
+    const { group, waiting, running, ownLimits } = load;
     const filter = { work, ...groupFilter(group) };
     return (
       <tr key={groupKey(group)}>
         <th scope="row">
           <a href={to.jobList(filter)}>{groupLabel(group)}</a>{" "}
           {pauseOf(handler, group) ? <span class="pill paused">paused</span> : null}
+          {ownLimits && (
+            <small class="quiet">Own limit: {describeOwnLimits(ownLimits, handler)}</small>
+          )}
         </th>
         <CountCell
           status="pending"
@@ -44,7 +50,8 @@ export function GroupTable({ handler }: { readonly handler: HandlerOverview }) {
       {rows.length === 0 ? (
         <Empty>No group has queued or running Jobs.</Empty>
       ) : (
-        <div class="card records">
+        <div class="card records" {...steady.listeners}>
+          <PausedNote isBehind={steady.isBehind} />
           <table>
             <thead>
               <tr>

@@ -1,12 +1,12 @@
 import { formatCount, type HandlerOverview, type Overview } from "@mesh/views";
 import { useMemo, useState } from "preact/hooks";
 import { to } from "../api/links.ts";
-import { Empty } from "../components/kit.tsx";
-import { useSteady } from "../components/steady.ts";
+import { Empty, PausedNote } from "../components/kit.tsx";
+import { useSteadyRows } from "../components/steady.ts";
 import { latency } from "../format/times.ts";
-import { Cause, queuedCauses } from "./backlog.tsx";
+import { Cause, MainGroupNote, mainGroupOf, queuedCauses } from "./backlog.tsx";
 import { queuedFilter } from "./cause-lists.ts";
-import { ageOf, CountCell, queuedOf, STATUS_LABELS } from "./counts.tsx";
+import { ageOf, CountCell, queuedOf, runningOf, STATUS_LABELS } from "./counts.tsx";
 import { HandlerBadges } from "./handler-state.tsx";
 import { Limits, OverrideBadge } from "./limits.tsx";
 import { PauseButton } from "./pauses.tsx";
@@ -22,22 +22,19 @@ const byUrgency = (a: HandlerOverview, b: HandlerOverview): number =>
   b.pauses.length - a.pauses.length;
 
 /** The handlers, the most backed up first. */
-export function HandlerTable({ overview }: { readonly overview: Overview }) {
+export function HandlerTable(props: {
+  readonly overview: Overview;
+  readonly search: string;
+  readonly onSearch: (search: string) => void;
+}) {
+  const { overview, search, onSearch } = props;
   const { handlers, asOf } = overview;
-  const [search, setSearch] = useState("");
   const [isExpanded, setExpanded] = useState(false);
-  const latestRanks = useMemo(
-    () => new Map(handlers.toSorted(byUrgency).map(({ work }, rank) => [work, rank])),
-    [handlers],
+  const latest = useMemo(() => handlers.toSorted(byUrgency), [handlers]);
+  const { rows, isBehind, listeners } = useSteadyRows(latest, ({ work }) => work);
+  const matches = rows.filter(({ work, queue }) =>
+    `${work}\n${queue.name}`.toLowerCase().includes(search.trim().toLowerCase()),
   );
-  // Under the pointer the figures keep changing, but no row moves.
-  const { value: ranks, listeners } = useSteady(latestRanks);
-  const rankOf = ({ work }: HandlerOverview): number => ranks?.get(work) ?? handlers.length;
-  const matches = handlers
-    .filter(({ work, queue }) =>
-      `${work}\n${queue.name}`.toLowerCase().includes(search.trim().toLowerCase()),
-    )
-    .sort((a, b) => rankOf(a) - rankOf(b));
   const shown = isExpanded ? matches : matches.slice(0, SHOWN_HANDLERS);
   return (
     <section aria-label="Handlers">
@@ -50,7 +47,7 @@ export function HandlerTable({ overview }: { readonly overview: Overview }) {
             aria-label="Search handlers"
             placeholder={`Search ${handlers.length} handlers`}
             value={search}
-            onInput={(event) => setSearch(event.currentTarget.value)}
+            onInput={(event) => onSearch(event.currentTarget.value)}
           />
         )}
       </div>
@@ -62,6 +59,7 @@ export function HandlerTable({ overview }: { readonly overview: Overview }) {
         </Empty>
       ) : (
         <div class="card records" {...listeners}>
+          <PausedNote isBehind={isBehind} />
           <table>
             <thead>
               <tr>
@@ -103,6 +101,7 @@ function HandlerRow(props: { readonly handler: HandlerOverview; readonly asOf: s
   const { work, counts, backlog, oldestDueAt, lastHour } = handler;
   const { isEstimate } = backlog;
   const causes = queuedCauses(backlog);
+  const main = mainGroupOf([handler]);
   const notes = [
     causes.length > SHOWN_CAUSES && "and other causes",
     isEstimate && "(estimated)",
@@ -131,6 +130,11 @@ function HandlerRow(props: { readonly handler: HandlerOverview; readonly asOf: s
           <Cause key={index} cause={cause} handlers={[handler]} work={work} />
         ))}
         {notes.length === 0 ? null : <small class="quiet">{notes.join(" ")}</small>}
+        {main && (
+          <small class="quiet">
+            <MainGroupNote main={main} />
+          </small>
+        )}
       </td>
       <td class="record-usage">
         <Limits handler={handler} />
@@ -142,9 +146,14 @@ function HandlerRow(props: { readonly handler: HandlerOverview; readonly asOf: s
         filter={{ work }}
         isEstimate={isEstimate}
       />
-      {STATUSES.map((status) => (
-        <CountCell key={status} status={status} count={counts[status]} filter={{ work }} />
-      ))}
+      <CountCell
+        status="running"
+        count={runningOf(handler)}
+        lost={handler.lost}
+        filter={{ work }}
+      />
+      <CountCell status="failed" count={counts.failed} filter={{ work }} />
+      <CountCell status="succeeded" count={counts.succeeded} filter={{ work }} />
       <td class="record-action">
         <PauseButton handler={handler} />
       </td>

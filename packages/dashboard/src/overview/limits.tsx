@@ -4,9 +4,12 @@ import { post } from "../api/connection.ts";
 import { to } from "../api/links.ts";
 import { ActionButton } from "../components/kit.tsx";
 import { Usage } from "../components/usage.tsx";
+import { groupKey, groupLabel } from "./groups.ts";
 import {
   changedLimits,
+  checkLimits,
   describeLimits,
+  describeOwnLimits,
   isShared,
   otherHandlers,
   queueLabel,
@@ -19,11 +22,24 @@ interface Props {
   readonly handler: HandlerOverview;
 }
 
-/** How much of each limit is in use. */
+/** More would make a row of the handlers too high. The handler's own view lists them all. */
+const SHOWN_OWN_LIMITS = 2;
+
+/** How much of each limit is in use, and the own limits of the busiest groups. */
 export function Limits({ handler }: Props) {
-  return handler.limits.map((use) => (
-    <Usage key={use.kind} used={use.used} limit={use.limit} label={limitLabel(use)} />
-  ));
+  const own = handler.groups.filter(({ ownLimits }) => ownLimits).slice(0, SHOWN_OWN_LIMITS);
+  return (
+    <>
+      {handler.limits.map((use) => (
+        <Usage key={use.kind} used={use.used} limit={use.limit} label={limitLabel(use)} />
+      ))}
+      {own.map(({ group, ownLimits = {} }) => (
+        <p key={groupKey(group)} class="own-limits quiet">
+          Group {groupLabel(group)}: {describeOwnLimits(ownLimits, handler)}
+        </p>
+      ))}
+    </>
+  );
 }
 
 export function OverrideBadge({ handler }: Props) {
@@ -40,6 +56,7 @@ export function OverrideBadge({ handler }: Props) {
 export function LimitsCard({ handler }: Props) {
   const { limits, queue } = handler;
   const { overriddenLimits } = queue;
+  const hasOwnLimits = handler.groups.some(({ ownLimits }) => ownLimits);
   const isPartitioned = limits.some(({ kind }) => kind !== "global" && kind !== "rate");
   return (
     <section aria-label="Limits">
@@ -78,10 +95,15 @@ export function LimitsCard({ handler }: Props) {
         )}
         <Limits handler={handler} />
         {limits.length === 0 && (
-          <p class="quiet">This {isShared(handler) ? "queue" : "handler"} has no limits.</p>
+          <p class="quiet">
+            This {isShared(handler) ? "queue" : "handler"} has no {hasOwnLimits && "other "}limits.
+          </p>
         )}
         {isPartitioned && (
-          <small class="quiet">A limit per group or process shows its highest use.</small>
+          <small class="quiet">
+            A limit per group or process shows its highest use
+            {hasOwnLimits && ", apart from groups with their own"}.
+          </small>
         )}
       </div>
     </section>
@@ -114,15 +136,15 @@ function editLimits(handler: HandlerOverview): Action {
     async run(form) {
       const changes = changedLimits(limits, form);
       if (Object.keys(changes).length === 0) return "No limit was changed.";
+      checkLimits(changes, limits);
       await post(`${queuePath(handler)}/limits?${new URLSearchParams(changes)}`);
       return `The limits of ${queueLabel(handler)} are overridden.`;
     },
   };
 }
 
-/** The labels name the options, to which the server's errors refer. */
 const fieldsOf = ({ concurrency = {}, rateLimit }: QueueLimits): readonly Field[] => [
-  { name: "global", label: "Running in total (global)", type: "number", value: concurrency.global },
+  { name: "global", label: "Running in total", type: "number", value: concurrency.global },
   {
     name: "perProcess",
     label: "Running per process",

@@ -2,8 +2,9 @@ import type { GroupName, HandlerOverview, HandlerPause } from "@mesh/views";
 import type { Action } from "../api/actions.ts";
 import { post, useNow } from "../api/connection.ts";
 import { ActionButton } from "../components/kit.tsx";
+import { useSteadyRows } from "../components/steady.ts";
 import { moment } from "../format/times.ts";
-import { groupFilter, groupKey, groupLabel } from "./groups.ts";
+import { findTypedGroup, GROUP_FIELDS, groupFilter, groupKey, groupLabel } from "./groups.ts";
 import { isShared, queueLabel, queueScope } from "./queues.ts";
 
 /** The pause of one group, or without `group` that of the whole queue. */
@@ -37,16 +38,21 @@ export function PauseList({ handler }: { readonly handler: HandlerOverview }) {
   const now = useNow();
   const whole = isShared(handler) ? `The ${queueLabel(handler)}` : "This handler";
   const scopeOf = (group?: GroupName) => (group ? `Group ${groupLabel(group)}` : whole);
-  if (handler.pauses.length === 0) return null;
+  const { rows, listeners } = useSteadyRows(handler.pauses, ({ group }) => groupKey(group));
+  if (rows.length === 0) return null;
   return (
-    <ul class="card caution pauses" aria-label="Pauses">
-      {handler.pauses.map(({ group, until, reason }) => (
+    <ul class="card caution pauses" aria-label="Pauses" {...listeners}>
+      {rows.map(({ group, until, reason }) => (
         <li key={groupKey(group)}>
-          <span>
-            <strong>{scopeOf(group)} is paused</strong> until{" "}
-            {until === undefined ? "resumed" : moment(Date.parse(until), now)}
-            {reason ? `: ${reason}` : ""}
-          </span>
+          {pauseOf(handler, group) ? (
+            <span>
+              <strong>{scopeOf(group)} is paused</strong> until{" "}
+              {until === undefined ? "resumed" : moment(Date.parse(until), now)}
+              {reason ? `: ${reason}` : ""}
+            </span>
+          ) : (
+            <span>{scopeOf(group)} is no longer paused.</span>
+          )}
           <PauseButton handler={handler} group={group} />
         </li>
       ))}
@@ -59,15 +65,11 @@ export const pauseGroupByName = (handler: HandlerOverview): Action => ({
   name: "Pause a group",
   will: `No Job of this group starts in ${queueLabel(handler)} ${PAUSE_EFFECT}`,
   scope: queueScope(handler),
-  fields: [
-    { name: "group", label: "Group", type: "text" },
-    { name: "namespace", label: "Namespace (optional)", type: "text" },
-    ...PAUSE_FIELDS,
-  ],
-  async run({ group, namespace = "default", ...fields }) {
-    // Without a group, the request would pause the whole queue.
-    if (group === undefined) throw new Error("Enter the name of the group to pause.");
-    return sendPause(handler, { namespace, name: group }, fields);
+  fields: [...GROUP_FIELDS, ...PAUSE_FIELDS],
+  async run(form) {
+    const { group, label } = await findTypedGroup(handler, form);
+    await sendPause(handler, group, form);
+    return `Paused group ${label}.`;
   },
 });
 
@@ -89,7 +91,10 @@ function pause(handler: HandlerOverview, group: GroupName | undefined): Action {
     will: `No Job of ${jobs} ${PAUSE_EFFECT}`,
     scope: queueScope(handler),
     fields: PAUSE_FIELDS,
-    run: (fields) => sendPause(handler, group, fields),
+    async run(form) {
+      await sendPause(handler, group, form);
+      return `Paused ${subjectOf(handler, group)}.`;
+    },
   };
 }
 
@@ -97,14 +102,13 @@ async function sendPause(
   handler: HandlerOverview,
   group: GroupName | undefined,
   { until, reason }: Readonly<Record<string, string>>,
-): Promise<string> {
+): Promise<void> {
   const query = new URLSearchParams({
     ...groupFilter(group),
     ...(until && { until: new Date(until).toISOString() }),
     ...(reason && { reason }),
   });
   await post(`work/${encodeURIComponent(handler.work)}/pause?${query}`);
-  return `Paused ${subjectOf(handler, group)}.`;
 }
 
 function resume(handler: HandlerOverview, group: GroupName | undefined): Action {

@@ -5,6 +5,7 @@ import {
   type HandlerQueue,
   type QueueLimits,
 } from "@mesh/views";
+import { FieldError } from "../api/actions.ts";
 import { countOf } from "../format/words.ts";
 
 // A queue and its limits in words.
@@ -49,6 +50,16 @@ export function describeLimits({ concurrency = {}, rateLimit, ordered }: QueueLi
   return parts.filter(Boolean).join(", ") || "no limits";
 }
 
+/** A group's own limits in the handler's queue: `5 at a time, 10 starts in 1m`. */
+export function describeOwnLimits(
+  { concurrency, rateLimit }: QueueLimits,
+  { queue }: HandlerOverview,
+): string {
+  const note = queue.limits.ordered ? " (but 1 while groups run in order)" : "";
+  const slots = concurrency?.perGroup && `${formatCount(concurrency.perGroup)} at a time${note}`;
+  return [slots, rateLimit && describeLimits({ rateLimit })].filter(Boolean).join(", ");
+}
+
 /**
  * The parameters that turn a queue's limits into those of the form, which omits its empty fields.
  * An untouched limit is left out, so that a later deploy can still change it.
@@ -57,8 +68,10 @@ export function changedLimits(
   { concurrency = {}, rateLimit }: QueueLimits,
   form: Readonly<Record<string, string | undefined>>,
 ): Record<string, string> {
+  const numberIn = (name: string): number | undefined =>
+    form[name] === undefined ? undefined : Number(form[name]);
   const isChanged = (name: string, before: number | undefined): boolean =>
-    (form[name] === undefined ? undefined : Number(form[name])) !== before;
+    numberIn(name) !== before;
   const names: string[] = (["global", "perProcess", "perGroup"] as const).filter((name) =>
     isChanged(name, concurrency[name]),
   );
@@ -70,7 +83,49 @@ export function changedLimits(
     isChanged("starts", rateLimit?.starts) || isChanged("perSeconds", rateLimit?.perSeconds);
   if (hasNewRate || hasNewScope) names.push("starts", "perSeconds");
   return {
-    ...Object.fromEntries(names.map((name) => [name, form[name] ?? "null"])),
+    ...Object.fromEntries(names.map((name) => [name, `${numberIn(name) ?? null}`])),
     ...(hasNewScope && { ratePerGroup: `${isPerGroup}` }),
   };
+}
+
+const MAX_COUNT = 100_000;
+const MAX_WINDOW_SECONDS = 31 * 86_400;
+
+/**
+ * Throws a `FieldError` for the first of `changedLimits` that the server would refuse. The server's
+ * own errors are written for a caller of `setLimits`.
+ */
+export function checkLimits(changes: Readonly<Record<string, string>>, queue: QueueLimits): void {
+  for (const name of ["global", "perProcess", "perGroup", "starts", "perSeconds"]) {
+    const mistake = name in changes ? mistakeIn(name, changes, queue) : undefined;
+    if (mistake !== undefined) throw new FieldError(name, mistake);
+  }
+}
+
+function mistakeIn(
+  name: string,
+  changes: Readonly<Record<string, string>>,
+  { ordered }: QueueLimits,
+): string | undefined {
+  const isRate = name === "starts" || name === "perSeconds";
+  if (changes[name] === "null") {
+    const isHalf = isRate && changes.starts !== changes.perSeconds;
+    return isHalf ? "A rate limit needs both numbers. Enter this one, or empty both." : undefined;
+  }
+  const value = Number(changes[name]);
+  if (name === "perSeconds") {
+    if (value >= 0.001 && value <= MAX_WINDOW_SECONDS) return undefined;
+    return `Enter a number from 0.001 to ${formatCount(MAX_WINDOW_SECONDS)}, which is 31 days.`;
+  }
+  if (!Number.isInteger(value) || value < 1 || value > MAX_COUNT) {
+    const help = value === 0 ? " To start no Jobs, use Pause." : "";
+    return `Enter a whole number from 1 to ${formatCount(MAX_COUNT)}.${help}`;
+  }
+  if (name === "perGroup" && ordered && value > 1) {
+    return "This queue runs each group in order, one Job at a time. Leave this field empty.";
+  }
+  if (!isRate && value > Number(changes.global)) {
+    return `Enter at most ${changes.global}, the limit in total.`;
+  }
+  return undefined;
 }

@@ -1,6 +1,7 @@
 import "../styles/overview.css";
 import "../styles/records.css";
 import type { Attention, HandlerOverview, Overview } from "@mesh/views";
+import type { ComponentProps } from "preact";
 import { useNow } from "../api/connection.ts";
 import { useData } from "../api/data.ts";
 import { to } from "../api/links.ts";
@@ -26,8 +27,15 @@ const MAX_JOBS = 500;
 /** The state of the whole queue, or of the handler in the parameter `work`. */
 export function OverviewView(props: {
   readonly params: URLSearchParams;
-  readonly onParams: (next: URLSearchParams) => void;
+  readonly pushParams: (next: URLSearchParams) => void;
+  readonly replaceParams: (next: URLSearchParams) => void;
 }) {
+  const onSearch = (search: string): void => {
+    const next = new URLSearchParams(props.params);
+    if (search === "") next.delete("search");
+    else next.set("search", search);
+    props.replaceParams(next);
+  };
   const work = props.params.get("work") || undefined;
   const { value: overview } = useData<Overview>("queue/overview");
   const handler = overview?.handlers.find((one) => one.work === work);
@@ -40,7 +48,11 @@ export function OverviewView(props: {
       ) : (
         <div key={work}>
           {work === undefined ? (
-            <AllHandlers overview={overview} />
+            <AllHandlers
+              overview={overview}
+              search={props.params.get("search") ?? ""}
+              onSearch={onSearch}
+            />
           ) : (
             <OneHandler handler={handler} asOf={overview.asOf} />
           )}
@@ -50,14 +62,15 @@ export function OverviewView(props: {
               <FailureGroups filter={{ work }} limit={SHOWN_ERRORS} maxJobs={MAX_JOBS} />
             </>
           ) : null}
-          <ActivityCharts params={props.params} onParams={props.onParams} />
+          <ActivityCharts params={props.params} onParams={props.pushParams} />
         </div>
       )}
     </>
   );
 }
 
-function AllHandlers({ overview }: { readonly overview: Overview }) {
+function AllHandlers(props: ComponentProps<typeof HandlerTable>) {
+  const { overview } = props;
   const [oldest] = overview.handlers.flatMap(({ oldestDueAt }) => oldestDueAt ?? []).sort();
   const { value: attention } = useData<readonly Attention[]>("attention");
   const now = useNow();
@@ -66,12 +79,13 @@ function AllHandlers({ overview }: { readonly overview: Overview }) {
       <BacklogCard backlog={overview.backlog} handlers={overview.handlers} />
       <Totals
         counts={overview.counts}
+        lost={overview.handlers.reduce((sum, { lost = 0 }) => sum + lost, 0)}
         backlog={overview.backlog}
         oldestAge={ageOf(oldest, overview.asOf)}
       />
       <AttentionList attention={attention} now={now} hasQueue={true} />
       <RetryGroups maxJobs={MAX_JOBS} />
-      <HandlerTable overview={overview} />
+      <HandlerTable {...props} />
     </>
   );
 }
@@ -112,12 +126,18 @@ function OneHandler(props: {
   if (handler === undefined) {
     return <Empty>No Job or worker has a handler with this name.</Empty>;
   }
-  const { work, backlog, counts, oldestDueAt } = handler;
+  const { work, backlog, counts, lost, oldestDueAt } = handler;
   return (
     <>
       <PauseList handler={handler} />
       <BacklogCard backlog={backlog} handlers={[handler]} work={work} />
-      <Totals counts={counts} backlog={backlog} oldestAge={ageOf(oldestDueAt, asOf)} work={work} />
+      <Totals
+        counts={counts}
+        lost={lost}
+        backlog={backlog}
+        oldestAge={ageOf(oldestDueAt, asOf)}
+        work={work}
+      />
       <RetryGroups work={work} maxJobs={MAX_JOBS} />
       <div class="handler-load">
         <LimitsCard handler={handler} />

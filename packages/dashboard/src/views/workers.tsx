@@ -4,7 +4,8 @@ import { useState } from "preact/hooks";
 import { useNow } from "../api/connection.ts";
 import { useData } from "../api/data.ts";
 import { to } from "../api/links.ts";
-import { Empty, Loading, Time } from "../components/kit.tsx";
+import { Empty, Loading, PausedNote, Time } from "../components/kit.tsx";
+import { useSteadyRows } from "../components/steady.ts";
 import { Usage } from "../components/usage.tsx";
 import { fromNow, SECOND } from "../format/times.ts";
 import { countOf } from "../format/words.ts";
@@ -28,19 +29,31 @@ export function WorkersView({ params }: { readonly params: URLSearchParams }) {
       {workers === undefined ? (
         <Loading />
       ) : (
-        <WorkerTable workers={workers.filter(({ handlers }) => !work || handlers.includes(work))} />
+        <WorkerTable
+          key={work}
+          work={work}
+          workers={workers.filter(({ handlers }) => !work || handlers.includes(work))}
+        />
       )}
     </>
   );
 }
 
-function WorkerTable({ workers }: { readonly workers: readonly WorkerRow[] }) {
+function WorkerTable(props: {
+  readonly workers: readonly WorkerRow[];
+  readonly work: string | undefined;
+}) {
+  const { workers, work } = props;
+  const { rows, isBehind, listeners } = useSteadyRows(workers, ({ id }) => id);
   const now = useNow(SECOND);
   if (workers.length === 0) {
     return (
       <Empty class="card caution">
-        <strong>No worker is running.</strong> Jobs stay queued until a process with their handler
-        calls <code>start()</code> or <code>runDue()</code>.
+        <strong>
+          {work ? `No running worker has the handler ${work}.` : "No worker is running."}
+        </strong>{" "}
+        Jobs stay queued until a process with their handler calls <code>start()</code> or{" "}
+        <code>runDue()</code>.
       </Empty>
     );
   }
@@ -52,7 +65,8 @@ function WorkerTable({ workers }: { readonly workers: readonly WorkerRow[] }) {
         {countOf(workers.length, "worker")}, {total("running")} of {total("concurrency")} slots in
         use
       </h2>
-      <div class="card records">
+      <div class="card records" {...listeners}>
+        <PausedNote isBehind={isBehind} />
         <table>
           <thead>
             <tr>
@@ -64,7 +78,7 @@ function WorkerTable({ workers }: { readonly workers: readonly WorkerRow[] }) {
             </tr>
           </thead>
           <tbody>
-            {workers.map((worker) => (
+            {rows.map((worker) => (
               <Worker key={worker.id} worker={worker} now={now} />
             ))}
           </tbody>

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { changedLimits } from "../../src/overview/queues.ts";
+import { changedLimits, checkLimits } from "../../src/overview/queues.ts";
 
 const limits = {
   concurrency: { global: 4, perGroup: 2 },
@@ -28,4 +28,19 @@ it.each([
   [{ ratePerGroup: undefined }, { starts: "2", perSeconds: "60", ratePerGroup: "false" }],
 ])("the form of limits sends only what the edit %j changes", (edit, expected) => {
   expect(changedLimits(limits, { ...untouched, ...edit })).toEqual(expected);
+});
+
+it.each([
+  [{ global: "0" }, "global", "To start no Jobs, use Pause."],
+  [{ perProcess: "-1" }, "perProcess", "a whole number from 1 to 100,000"],
+  [{ global: "100001" }, "global", "a whole number from 1 to 100,000"],
+  [{ global: "2", perProcess: "3" }, "perProcess", "at most 2"],
+  [{ perGroup: "2" }, "perGroup", "in order"],
+  [{ starts: "5" }, "perSeconds", "needs both numbers"],
+  [{ perSeconds: "5" }, "starts", "needs both numbers"],
+  [{ starts: "5", perSeconds: "0" }, "perSeconds", "from 0.001"],
+])("the form %j of an ordered queue has a mistake in %s", (form, field, text) => {
+  expect(() => checkLimits(changedLimits({}, form), { ordered: true })).toThrow(
+    expect.objectContaining({ field, message: expect.stringContaining(text) }),
+  );
 });
