@@ -3,7 +3,7 @@ import { sqliteStore } from "@mesh/scheduler/sqlite";
 import type { Overview } from "@mesh/views";
 import type { Page } from "playwright-core";
 import { expect, it, onTestFinished } from "vitest";
-import { doAction, expectUsableInEveryLook, inChromium, waitForText } from "./browser.ts";
+import { doAction, expectAccessible, inChromium, waitForText } from "./browser.ts";
 import { startDashboardService } from "./dashboard-service.ts";
 import { button, link, POLL, sharedBrowser } from "./job-pages.ts";
 
@@ -86,7 +86,7 @@ inChromium("the groups and workers in the dashboard", () => {
     expect(await region(page, "Limits").textContent()).not.toContain("has no limits");
     expect(await region(page, "Limits").textContent()).toContain("Group gold: 3 at a time");
     expect(await region(page, "Busiest groups").textContent()).toContain("3 at a time");
-    await expectUsableInEveryLook(page);
+    await expectAccessible(page);
   });
 
   it("says beside a field of the limits what is wrong with it", async () => {
@@ -147,23 +147,19 @@ inChromium("the groups and workers in the dashboard", () => {
     expect(await page.getByRole("rowheader").count()).toBe(1);
   });
 
-  it("gives the playground's own time its day", async () => {
+  it("gives the playground's own time its day, and only the error for a mistake", async () => {
     const { page } = await open("#/try?e=0+6+*+*+1&tz=Asia/Tokyo");
     expect(await page.locator(".try-times td:nth-child(4)").first().textContent()).toMatch(
       /^Sun 2[23]:00$/,
     );
-  });
 
-  it("shows no result in the playground for an unknown zone", async () => {
-    const { page } = await open("#/try?e=30+2+*+*+*&tz=Berlin");
+    await page.getByLabel("Time zone").fill("Berlin");
     await button(page, "Europe/Berlin").waitFor();
     expect(await page.getByRole("heading", { level: 2 }).allTextContents()).toEqual([]);
     await button(page, "Europe/Berlin").click();
     await waitForText(page, "The next 10 times");
-  });
 
-  it("suggests the macro that a misspelt one means", async () => {
-    const { page } = await open("#/try?e=@dayly");
+    await page.getByLabel("Expression").fill("@dayly");
     expect(await page.locator("#try-status").textContent()).toBe(
       "@dayly is not a known macro. Did you mean @daily?",
     );

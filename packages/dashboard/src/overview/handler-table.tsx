@@ -131,9 +131,9 @@ function HandlerRow(props: { readonly handler: HandlerOverview; readonly asOf: s
         ))}
         {notes.length === 0 ? null : <small class="quiet">{notes.join(" ")}</small>}
         {main && (
-          <small class="quiet">
+          <span>
             <MainGroupNote main={main} />
-          </small>
+          </span>
         )}
       </td>
       <td class="record-usage">
