@@ -142,7 +142,7 @@ inChromium("the Job list during an incident", () => {
     await expectIds(page).toEqual([first.id, second.id]);
   });
 
-  it.each(["status", "since", "cursor", "waiting", "handler"])(
+  it.each(["status", "since", "cursor", "waiting", "failure"])(
     "explains a bad %s in the URL",
     async (name) => {
       const { page } = await open("#/jobs");

@@ -2,6 +2,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, defineWork } from "../src/index.ts";
 import { dashboardCredentialsContract } from "../test/contracts/dashboard-credentials.ts";
 import { jobListContract, jobListVolumeContract } from "../test/contracts/job-list.ts";
+import { jobTruthContract } from "../test/contracts/job-truth.ts";
 import { largeInputContract } from "../test/contracts/large-inputs.ts";
 import { noWorkerContract } from "../test/contracts/no-worker.ts";
 import { outageContract, outageVolumeContract } from "../test/contracts/outage.ts";
@@ -18,6 +19,7 @@ for (const contract of [
   dashboardCredentialsContract,
   jobListContract,
   jobListVolumeContract,
+  jobTruthContract,
   queueFilterContract,
   largeInputContract,
   overdueContract,

@@ -26,9 +26,12 @@ export function withRootCause([own = "", ...nested]: readonly string[]): string 
   return own.includes(cause) ? own : `${own} (caused by ${cause})`;
 }
 
+/** A stored error without the frames of its stack traces. */
+export const withoutFrames = (text: string): string => text.replace(FRAMES, "");
+
 /** The thrown error, followed by its `errors` and causes. The root cause is last. */
 export const splitError = (text: string): readonly ErrorPart[] =>
-  text.replace(FRAMES, "").split(NESTED).map(partOf);
+  withoutFrames(text).split(NESTED).map(partOf);
 
 /** The first line may say nothing: validators go on with JSON, and ORMs end with the cause. */
 function partOf(text: string): ErrorPart {

@@ -1,7 +1,13 @@
 export { type AttentionText, describeAttention } from "./attention.ts";
 export { formatCount } from "./count.ts";
 export { formatDuration } from "./duration.ts";
-export { type ErrorPart, splitError, summarizeError, withRootCause } from "./error-summary.ts";
+export {
+  type ErrorPart,
+  splitError,
+  summarizeError,
+  withoutFrames,
+  withRootCause,
+} from "./error-summary.ts";
 export { FILTERS_OF_ROUTE, JOB_FILTERS, type JobFilterField } from "./job-filters.ts";
 export { overdueSince } from "./overdue.ts";
 export { describePause, FOREVER } from "./pause.ts";

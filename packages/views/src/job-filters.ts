@@ -2,7 +2,7 @@
 export interface JobFilterParameter {
   /** What it accepts, unless that is any text. */
   readonly kind?: "boolean" | "time" | readonly string[];
-  /** Whether `queue/totals` takes it: Jobs are counted by it without reading them. */
+  /** Whether `queue/totals` takes it: Jobs are counted by it without a search. */
   readonly isCounted?: true;
 }
 
@@ -22,6 +22,7 @@ const PARAMETERS = {
   until: { kind: "time", isCounted: true },
   search: {},
   error: {},
+  failure: { kind: ["open"], isCounted: true },
 } as const;
 
 export type JobFilterField = keyof typeof PARAMETERS;

@@ -250,6 +250,8 @@ export interface RetryGroup extends Pick<FailureGroup, "error" | "example" | "co
 export interface BulkStep {
   /** The Jobs that this step changed, or with `dryRun` found. */
   readonly count: number;
+  /** With `dryRun`: the first 10 of those Jobs. A later step may omit them. */
+  readonly examples?: readonly { readonly namespace: string; readonly id: string }[] | undefined;
   readonly cursor?: string | undefined;
   /** Pass the first step's value to all others: it excludes Jobs created or failed since. */
   readonly asOf: At;

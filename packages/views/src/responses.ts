@@ -94,6 +94,8 @@ export interface Mark {
   readonly jobId?: string | undefined;
   readonly startedAt?: number | undefined;
   readonly endedAt?: number | undefined;
+  /** As in `HistoryRow`. */
+  readonly restartedAt?: number | undefined;
   /** Only for a single run, as in `JobRow`. */
   readonly waitingSince?: number | undefined;
   readonly leaseExpiredAt?: number | undefined;
@@ -203,6 +205,11 @@ export interface JobRow {
   readonly priority?: number | undefined;
   /** When a queued Job is or was due. */
   readonly dueAt?: At | undefined;
+  /**
+   * Set if `promote` would end its delay. A list does not read steps, so it also sets this for a Job
+   * that waits for a step after an earlier snooze.
+   */
+  readonly canPromote?: boolean | undefined;
   /** Replaces `dueAt` while it waits for children or a message: "waiting for 3 children". */
   readonly waiting?: string | undefined;
   /** Set while a pending Job is suspended for children, a message, a delayed step or a snooze. */
@@ -211,7 +218,7 @@ export interface JobRow {
   readonly leaseExpiredAt?: At | undefined;
   /** The id of the Job that created it with `children`. */
   readonly parent?: string | undefined;
-  /** The start of the input as JSON; only in `queue/jobs` of a service. */
+  /** The input as JSON, cut around the match of a search; only in `queue/jobs` of a service. */
   readonly inputPreview?: string | undefined;
   /** The id of a failed Job that this one waits for; only under `queue/` of a service. */
   readonly failedDependency?: string | undefined;

@@ -31,6 +31,8 @@ export interface History {
 }
 
 export interface HistoryRow extends RunRow {
+  /** When the run started again after its last manual retry. Its duration counts from there. */
+  readonly restartedAt?: At | undefined;
   /** The Job of this run is no longer stored. */
   readonly isDeleted?: boolean | undefined;
   /** The runs because of which this did not run, or does not run yet. */

@@ -57,9 +57,9 @@ export type Proposal = Action | UncountedAction;
 
 const NAMES_SHOWN = 10;
 
-/** The names of what a bulk action will touch, for its `scope`. */
-export function listNames(names: readonly string[]): string {
-  const more = names.length - NAMES_SHOWN;
+/** The names of what a bulk action will touch, for its `scope`. They may be only the first. */
+export function listNames(names: readonly string[], total: number = names.length): string {
+  const more = total - Math.min(names.length, NAMES_SHOWN);
   const rest = more > 0 ? ` and ${formatCount(more)} more` : "";
   return `${names.slice(0, NAMES_SHOWN).join(", ")}${rest}`;
 }

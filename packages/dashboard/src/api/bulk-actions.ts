@@ -26,25 +26,29 @@ export type Verb = keyof typeof VERBS;
 export const isDestructive = (verb: Verb): boolean => verb === "cancel" || verb === "delete";
 
 /** The actions that apply to Jobs with this status. */
-function verbsOf(status: string | undefined, mayBeEarly: boolean): readonly Verb[] {
+function verbsOf(status: string | undefined, canPromote: boolean): readonly Verb[] {
   if (status === undefined) return [];
-  if (status === "pending" && mayBeEarly) return ["promote", "cancel"];
+  if (status === "pending" && canPromote) return ["promote", "cancel"];
   if (status === "pending" || status === "running") return ["cancel"];
   return status === "failed" ? ["retry", "delete"] : ["delete"];
 }
 
-/** A fleet server can only cancel a Job. `now` is the server's time. */
+/** A fleet server can only cancel a Job. */
 export const verbsOfJob = (
-  { status, dueAt }: JobRow,
-  { hasQueue, now }: About,
+  { status, canPromote = false }: JobRow,
+  { hasQueue }: About,
   refusals: Refusals = {},
 ): readonly Verb[] =>
-  verbsOf(status, dueAt !== undefined && Date.parse(dueAt) > Date.parse(now)).filter(
+  verbsOf(status, canPromote).filter(
     (verb) => (hasQueue || verb === "cancel") && !Reflect.get(refusals, verb),
   );
 
-export const verbsOfFilter = ({ status, waiting, isDue }: JobFilter): readonly Verb[] =>
-  verbsOf(status, isDue !== "true" && waiting !== "due" && waiting !== "dependency");
+/** `jobs` are the rows on the screen. Run now is offered only if it applies to one of them. */
+export const verbsOfFilter = ({ status }: JobFilter, jobs: readonly JobRow[]): readonly Verb[] =>
+  verbsOf(
+    status,
+    jobs.some(({ canPromote }) => canPromote),
+  );
 
 interface Scope {
   readonly statuses: readonly (string | undefined)[];
@@ -62,7 +66,10 @@ function effectOf(verb: Verb, { statuses, hasQueue, isFilter }: Scope): string {
         "So are debounced Jobs with a later request, and runs of deleted schedules."
       );
     case "promote":
-      return "Each becomes due now. Limits and pauses still apply.";
+      return (
+        "Each becomes due now. Limits and pauses still apply. " +
+        "Jobs that wait for a message, children or a step are left out."
+      );
     case "cancel": {
       const effect = statuses.includes("running")
         ? "Running attempts are asked to stop, and none is retried."
@@ -101,24 +108,27 @@ export function changeMatching(verb: Verb, filter: JobFilter): UncountedAction {
       const step = await postStep<BulkStep>(withQuery(`queue/${verb}`, query));
       asOf ??= step.asOf;
       cursor = step.cursor;
-      yield { changed: step.count, skipped: 0, isLast: cursor === undefined, asOf };
+      const { count: changed, examples = [] } = step;
+      yield { changed, skipped: 0, isLast: cursor === undefined, asOf, examples };
     } while (cursor !== undefined);
   }
   const count = async ({ signal, onProgress }: Control): Promise<Action> => {
     let total = 0;
+    const names: string[] = [];
     let asOf: string | undefined;
     for await (const step of steps({ dryRun: true })) {
       signal.throwIfAborted();
       total += step.changed;
+      names.push(...step.examples.map(jobLabel));
       asOf = step.asOf;
       onProgress(total);
     }
     const where = scope.length === 0 ? "across all handlers and groups" : "matching this filter";
-    const state = verb === "promote" ? ", not yet due" : "";
+    const state = verb === "promote" ? " that can run earlier" : "";
     return {
       name: label(countOf(total, "Job")),
       will: `Found ${countOf(total, noun)} ${where}${state}. ${total === 0 ? "" : effect}`,
-      scope,
+      scope: names.length === 0 ? scope : [...scope, ["Jobs", listNames(names, total)]],
       total,
       isDanger,
       run: (_, control) => runSteps(verb, total, steps({ asOf }), control),

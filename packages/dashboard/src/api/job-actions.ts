@@ -68,7 +68,7 @@ export const promote = (job: JobLink): Action => ({
   isSure: true,
   async run() {
     const { promoted } = await post<{ promoted: boolean }>(jobPath(job, "promote"));
-    return aboutJob(job, promoted ? "is due now." : "was already due, or has started or finished.");
+    return aboutJob(job, promoted ? "is due now." : "no longer has a delay that Run now can end.");
   },
 });
 

@@ -17,6 +17,7 @@ export const FILTER_LABELS: Readonly<Record<JobFilterField, string>> = {
   until: "Until",
   search: "Search",
   error: "Error",
+  failure: "Failure",
 };
 
 export type JobFilter = { readonly [Field in JobFilterField]?: string | undefined };
@@ -26,6 +27,8 @@ export const filterFor = (route: keyof typeof FILTERS_OF_ROUTE, filter: JobFilte
   Object.fromEntries(FILTERS_OF_ROUTE[route].map((field) => [field, filter[field]]));
 
 export const DUE_LABELS: Readonly<Record<string, string>> = { true: "Now", false: "Later" };
+
+export const OPEN_FAILURE = "Needs attention";
 
 const WAITING_LABELS = new Map([
   ["queued", "In the queue"],
@@ -63,7 +66,7 @@ export function describeFilter(filter: JobFilter): readonly (readonly [string, s
     const value = filter[field];
     if (value === undefined || field === "status") return [];
     const at = JOB_FILTERS[field].kind === "time" ? Date.parse(value) : Number.NaN;
-    const names = { waiting: waitingLabel(value), isDue: DUE_LABELS[value] };
+    const names = { waiting: waitingLabel(value), isDue: DUE_LABELS[value], failure: OPEN_FAILURE };
     const label: string = Reflect.get(names, field) ?? value;
     const text = Number.isNaN(at) ? label : dateTime(at);
     return [[FILTER_LABELS[field], text || "None"] as const];

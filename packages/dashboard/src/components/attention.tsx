@@ -188,9 +188,11 @@ function AttentionCard({ one, all, now, hasQueue }: Context & { readonly one: At
     { ...labelled, exitCode },
     { time, work: workName },
   );
+  // A list of the counted failures would end where an inexact count has stopped.
+  const failure = one.countIsExact ? "open" : undefined;
   const list =
     hasQueue && kind === "failed" && schedule === undefined && one.count > 1
-      ? to.jobList({ status: "failed", work: one.work, namespace })
+      ? to.jobList({ status: "failed", work: one.work, namespace, failure })
       : undefined;
   // A Job's own output is shown unchanged.
   const why = kind === "missed" || OWN_TEXTS.includes(one.condition) ? asSentence(detail) : detail;
@@ -218,7 +220,7 @@ function AttentionCard({ one, all, now, hasQueue }: Context & { readonly one: At
         <Remedies one={one} hasQueue={hasQueue} lastTime={time(Date.parse(one.lastAt))} />
       ) : (
         <a class="button" href={list}>
-          Show all its failed Jobs
+          Show these Jobs
         </a>
       )}
     </article>

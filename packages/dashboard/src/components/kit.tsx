@@ -113,11 +113,26 @@ export const PausedNote = ({ isBehind }: { readonly isBehind: boolean }) =>
 
 export const zoneName = viewerZone.replaceAll("_", " ");
 
-export const ProgressBar = ({ done, total }: { readonly done: number; readonly total: number }) => (
-  <div class="progress-bar">
-    <progress aria-label="Progress" max={total} value={done} />
-    <span class="numbers">
-      {formatCount(done)} of {formatCount(total)}
-    </span>
-  </div>
-);
+/** `failed` and `cancelled` are parts of `done`, and have their own colours. */
+export function ProgressBar(props: {
+  readonly done: number;
+  readonly total: number;
+  readonly failed?: number;
+  readonly cancelled?: number;
+}) {
+  const { done, total, failed = 0, cancelled = 0 } = props;
+  const share = (count: number): string => `${(100 * count) / Math.max(1, done)}%`;
+  const style = { "--failed": share(failed), "--unsuccessful": share(failed + cancelled) };
+  const notes = Object.entries({ failed, cancelled }).flatMap(([word, count]) =>
+    count > 0 ? `${formatCount(count)} ${word}` : [],
+  );
+  return (
+    <div class="progress-bar">
+      <progress aria-label="Progress" max={total} value={done} style={style} />
+      <span class="numbers">
+        {formatCount(done)} of {formatCount(total)}
+        {notes.length > 0 && ` ended, ${notes.join(", ")}`}
+      </span>
+    </div>
+  );
+}

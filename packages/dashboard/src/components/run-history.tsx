@@ -115,8 +115,8 @@ function Table({ latest, ...context }: Context & { readonly latest: readonly His
   );
 }
 
-const took = ({ startedAt, endedAt }: HistoryRow): number =>
-  startedAt && endedAt ? Date.parse(endedAt) - Date.parse(startedAt) : 0;
+const took = ({ startedAt, restartedAt = startedAt, endedAt }: HistoryRow): number =>
+  restartedAt && endedAt ? Date.parse(endedAt) - Date.parse(restartedAt) : 0;
 
 type RowProps = Context & { readonly run: HistoryRow };
 

@@ -29,7 +29,7 @@ export function markText(mark: Drawn, now: number, hasSeconds = false): string {
     `${when}: ${many}${wordOf(mark)}`,
     ...(late ? [`started at ${clock(startedAt)}`] : []),
     ...(startedAt !== undefined && endedAt !== undefined
-      ? [`took ${formatDuration(endedAt - startedAt)}`]
+      ? [`took ${formatDuration(endedAt - (mark.restartedAt ?? startedAt))}`]
       : []),
     ...(why === undefined ? [] : [`${mark.isFilled ? "after it did not run " : ""}because ${why}`]),
   ];

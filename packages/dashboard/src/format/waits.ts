@@ -2,7 +2,7 @@ import { formatCount, type WaitRow } from "@mesh/views";
 import { occurrenceTime } from "./times.ts";
 
 /** A wait in words, with local times. Its label is the user's text, and stays as it is. */
-export function describeWait(wait: WaitRow, now: number): string {
+export function describeWait(wait: WaitRow, now: number, hasJobEnded = false): string {
   const { kind, label, count = 0, until, endedAt, isCurrent } = wait;
   const time = (at: string): string => occurrenceTime(Date.parse(at), now, true);
   const verb = isCurrent ? "It is waiting" : "It waited";
@@ -10,7 +10,7 @@ export function describeWait(wait: WaitRow, now: number): string {
     const { number, message } = wait.failedTry;
     const failure = `Try ${formatCount(number)} of the step "${label}" failed: ${message}`;
     if (until === undefined) return `${failure}. That was its last try.`;
-    const isAhead = isCurrent || Date.parse(until) > now;
+    const isAhead = isCurrent || (!hasJobEnded && Date.parse(until) > now);
     return `${failure}. The next try ${isAhead ? "is" : "was"} due at ${time(until)}.`;
   }
   switch (kind) {

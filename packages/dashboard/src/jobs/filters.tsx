@@ -1,16 +1,23 @@
 import { formatCount, type JobFilterField, type JobTotals } from "@mesh/views";
+import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { DUE_LABELS, FILTER_LABELS, type JobFilter, waitingLabel } from "../api/job-filter.ts";
+import {
+  DUE_LABELS,
+  FILTER_LABELS,
+  type JobFilter,
+  OPEN_FAILURE,
+  waitingLabel,
+} from "../api/job-filter.ts";
 import { to } from "../api/links.ts";
 import { DAY, HOUR, localInput, MINUTE } from "../format/times.ts";
-import { isSearch } from "./list-state.ts";
 
 const STATUSES = ["pending", "running", "failed", "succeeded", "cancelled"] as const;
 const TABS = ["All", "Queued or waiting", "Running", "Failed", "Succeeded", "Cancelled"];
 
 /** The number of matching Jobs, unless the totals ignore a condition or were capped at zero. */
 export function totalOf(totals: JobTotals | undefined, filter: JobFilter): string | undefined {
-  const isCounted = !isSearch(filter) && (filter.isDue ?? filter.unique) === undefined;
+  const { search, error, waiting, isDue, unique } = filter;
+  const isCounted = (search ?? error ?? waiting ?? isDue ?? unique) === undefined;
   if (totals === undefined || !isCounted) return undefined;
   const statuses = STATUSES.filter((status) => status === (filter.status ?? status));
   const all = filter.status === undefined ? totals.all : undefined;
@@ -29,11 +36,12 @@ export function StatusTabs(props: {
     <nav class="status-tabs" aria-label="Status">
       {[undefined, ...STATUSES].map((status, i) => {
         const { waiting, isDue }: JobFilter = status === "pending" ? filter : {};
+        const { failure }: JobFilter = status === "failed" ? filter : {};
         const total = totalOf(totals, { ...filter, status, waiting, isDue });
         return (
           <a
             key={TABS[i]}
-            href={to.jobList({ ...filter, status, waiting, isDue, error: undefined })}
+            href={to.jobList({ ...filter, status, waiting, isDue, failure, error: undefined })}
             aria-current={status === filter.status ? "true" : undefined}
             title={total?.endsWith("+") ? "At least this many: the count is capped" : undefined}
           >
@@ -60,7 +68,8 @@ export function Filters({
   ...props
 }: FilterProps & { readonly names: Pick<JobTotals, "handlers" | "queues"> | undefined }) {
   const { filter, onChange } = props;
-  const { status, queue, isDue, unique, waiting, error, parent, namespace = "default" } = filter;
+  const { status, queue, isDue, unique, error, namespace = "default" } = filter;
+  const { waiting = "", parent = "" } = filter;
   const isFiltered = Object.keys(filter).some((field) => field !== "status");
   const hint = names ? "Job id, group, error or input" : "Job id or error";
   return (
@@ -84,43 +93,44 @@ export function Filters({
       <button type="button" disabled={!isFiltered} onClick={() => onChange({ status })}>
         Clear
       </button>
-      {parent !== undefined && (
-        <p class="active-filter">
-          <span class="quiet">Children of</span> <a href={to.job(namespace, parent)}>{parent}</a>
-          <button
-            type="button"
-            class="plain"
-            onClick={() => onChange({ ...filter, parent: undefined })}
-          >
-            Show all Jobs
-          </button>
-        </p>
-      )}
-      {waiting !== undefined && (
-        <p class="active-filter">
-          <span class="quiet">Waiting</span> <strong>{waitingLabel(waiting)}</strong>
-          <button
-            type="button"
-            class="plain"
-            onClick={() => onChange({ ...filter, waiting: undefined })}
-          >
-            Show all queued or waiting
-          </button>
-        </p>
-      )}
-      {error !== undefined && (
-        <p class="active-filter">
-          <span class="quiet">Error</span> <code>{error || "No error message"}</code>
-          <button
-            type="button"
-            class="plain"
-            onClick={() => onChange({ ...filter, error: undefined })}
-          >
-            Show all errors
-          </button>
-        </p>
-      )}
+      <Condition {...props} field="parent" label="Children of" undo="Show all Jobs">
+        <a href={to.job(namespace, parent)}>{parent}</a>
+      </Condition>
+      <Condition {...props} field="waiting" undo="Show all queued or waiting">
+        <strong>{waitingLabel(waiting)}</strong>
+      </Condition>
+      <Condition {...props} field="failure" undo="Show all failed Jobs">
+        <strong>{OPEN_FAILURE}</strong>
+      </Condition>
+      <Condition {...props} field="error" undo="Show all errors">
+        <code>{error || "No error message"}</code>
+      </Condition>
     </search>
+  );
+}
+
+/** A condition that only a link can set, with a button that removes it; nothing if it is not set. */
+function Condition(
+  props: FilterProps & {
+    readonly field: JobFilterField;
+    readonly label?: string;
+    readonly undo: string;
+    readonly children: ComponentChildren;
+  },
+) {
+  const { filter, onChange, field, label = FILTER_LABELS[field], undo, children } = props;
+  if (filter[field] === undefined) return null;
+  return (
+    <p class="active-filter">
+      <span class="quiet">{label}</span> {children}
+      <button
+        type="button"
+        class="plain"
+        onClick={() => onChange({ ...filter, [field]: undefined })}
+      >
+        {undo}
+      </button>
+    </p>
   );
 }
 

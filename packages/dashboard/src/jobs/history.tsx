@@ -10,8 +10,9 @@ const WAITS_SHOWN = 20;
 export function History(props: {
   readonly why: readonly string[];
   readonly waits: readonly WaitRow[];
+  readonly hasEnded: boolean;
 }) {
-  const { why, waits } = props;
+  const { why, waits, hasEnded } = props;
   const [isExpanded, setExpanded] = useState(false);
   if (why.length + waits.length === 0) return null;
   const now = Date.now();
@@ -35,7 +36,9 @@ export function History(props: {
         )}
         {waits.slice(hidden).map((wait, i) => (
           <li key={hidden + i} class="job-link">
-            <span class={wait.isCurrent ? "current" : undefined}>{describeWait(wait, now)}</span>
+            <span class={wait.isCurrent ? "current" : undefined}>
+              {describeWait(wait, now, hasEnded)}
+            </span>
             <span class="quiet job-moment">
               {wait.isCurrent ? "since" : "from"} <ExactTime at={wait.since} />
             </span>

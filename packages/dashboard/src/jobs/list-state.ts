@@ -1,4 +1,4 @@
-import type { JobList } from "@mesh/views";
+import { JOB_FILTERS, type JobList } from "@mesh/views";
 import { useMemo, useState } from "preact/hooks";
 import { get, useLink } from "../api/connection.ts";
 import { useLoaded } from "../api/data.ts";
@@ -16,15 +16,15 @@ export interface ListState {
 
 export const MAX_ROUNDS = 10;
 
-/** Unknown parameters stay in the filter, so that the server rejects a misspelled one. */
+/** Ignores unknown parameters, such as the `utm_source` that a mail program adds to a link. */
 export function parseListState(params: URLSearchParams): ListState {
   // Only the name of a failure group can be empty.
   const given = [...params].filter(([name, value]) => value !== "" || name === "error");
-  const { cursor: _, rounds, ...filter } = Object.fromEntries(given);
+  const filter = Object.fromEntries(given.filter(([name]) => Object.hasOwn(JOB_FILTERS, name)));
   return {
     filter: filter.status === "queued" ? { ...filter, status: "pending" } : filter,
     cursors: params.getAll("cursor"),
-    rounds: Math.min(MAX_ROUNDS, Math.max(1, Number(rounds) || 1)),
+    rounds: Math.min(MAX_ROUNDS, Math.max(1, Number(params.get("rounds")) || 1)),
   };
 }
 
@@ -35,13 +35,10 @@ export function formatListState({ filter, cursors = [], rounds = 1 }: ListState)
   return params;
 }
 
-/** Whether the server scans for matches, a bounded number of Jobs per request. */
-export const isSearch = ({ search, error, waiting }: JobFilter): boolean =>
-  (search ?? error ?? waiting) !== undefined;
-
 /**
- * The page that the URL names. A search is expensive, so its responses are reused until the user
- * acts or refreshes: a live update sends no request, and a further round only the new ones.
+ * The page that the URL names. A search for text is expensive, as is any page that takes several
+ * requests. So its responses are reused until the user acts or refreshes: a live update sends no
+ * request, and a further round only the new ones.
  */
 export function useJobPage({ filter, cursors = [], rounds = 1 }: ListState) {
   const { own } = useLink();
@@ -61,7 +58,7 @@ export function useJobPage({ filter, cursors = [], rounds = 1 }: ListState) {
       const read = async (query: object): Promise<JobList> => {
         const path = withQuery("queue/jobs", { ...filter, ...query });
         const response = responses.get(path) ?? (await get<JobList>(path, signal));
-        const isScan = isSearch(filter) || response.searchedBackTo !== undefined;
+        const isScan = (filter.search ?? filter.error ?? response.searchedBackTo) !== undefined;
         if (isScan || responses.size > 0) responses.set(path, response);
         return response;
       };

@@ -2,6 +2,7 @@ import type { About, JobRow, Refusals } from "@mesh/views";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { changeSelected, VERBS, type Verb, verbsOfJob } from "../api/bulk-actions.ts";
 import { get, useLink } from "../api/connection.ts";
+import { jobLabel } from "../api/job-actions.ts";
 import { jobPath } from "../api/links.ts";
 import { ActionButton } from "../components/kit.tsx";
 import { RefusalNotes } from "../components/refusals.tsx";
@@ -85,7 +86,7 @@ export function SelectionNotes({ selected }: { readonly selected: Selected }) {
   return (
     <div class="list-refusals">
       {refused.slice(0, SHOWN_REFUSALS).map((job) => (
-        <RefusalNotes key={keyOf(job)} subject={job.id} refusals={job.refusals} />
+        <RefusalNotes key={keyOf(job)} subject={jobLabel(job)} refusals={job.refusals} />
       ))}
       {others > 0 && <p class="refusal quiet">And {others} more.</p>}
     </div>

@@ -1,9 +1,10 @@
 import { type About, type JobRow, summarizeError } from "@mesh/views";
 import { useNow } from "../api/connection.ts";
+import { jobLabel } from "../api/job-actions.ts";
 import type { JobFilter } from "../api/job-filter.ts";
 import { to } from "../api/links.ts";
 import { FailedDependency, WaitingJobs } from "../components/dependents.tsx";
-import { readable, Status } from "../components/kit.tsx";
+import { Name, readable, Status } from "../components/kit.tsx";
 import { fromNow } from "../format/times.ts";
 import { stateOf, workName } from "../format/words.ts";
 import { keyOf } from "./read-page.ts";
@@ -60,7 +61,7 @@ function Row(props: Props & { readonly job: JobRow; readonly now: number }) {
           {isSelectable(job, about) && (
             <input
               type="checkbox"
-              aria-label={`Select ${id}`}
+              aria-label={`Select ${jobLabel(job)}`}
               checked={selection.keys.has(keyOf(job))}
               onChange={({ currentTarget }) => selection.set([job], currentTarget.checked)}
             />
@@ -68,9 +69,8 @@ function Row(props: Props & { readonly job: JobRow; readonly now: number }) {
         </td>
       )}
       <td class="job-name">
-        <a href={to.job(namespace, id)} title={id}>
-          {namespace !== "default" && <span class="quiet">{namespace}/</span>}
-          {id}
+        <a href={to.job(namespace, id)} title={jobLabel(job)}>
+          <Name namespace={namespace}>{id}</Name>
         </a>
         {inputPreview && (
           <code class="quiet" title={inputPreview}>

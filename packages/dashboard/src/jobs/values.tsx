@@ -36,7 +36,7 @@ export function Progress({ value }: { readonly value: unknown }) {
   );
 }
 
-export const Steps = ({ steps }: Pick<QueueJobPage, "steps">) => (
+export const Steps = ({ steps, waits }: Pick<QueueJobPage, "steps" | "waits">) => (
   <ol class="card job-items">
     {steps.map(({ name, kind, label, at, result }) => (
       <li key={name}>
@@ -49,6 +49,7 @@ export const Steps = ({ steps }: Pick<QueueJobPage, "steps">) => (
             {kind === "message" && (
               <span class="quiet">{result === undefined ? "timed out" : "message received"}</span>
             )}
+            {kind === "step" && <span class="quiet">{triesBefore(label, waits)}</span>}
           </span>
           <ExactTime at={at} />
         </div>
@@ -62,3 +63,10 @@ export const Steps = ({ steps }: Pick<QueueJobPage, "steps">) => (
     ))}
   </ol>
 );
+
+/** How often a completed step had failed; empty if it never had. */
+function triesBefore(step: string, waits: QueueJobPage["waits"]): string {
+  const last = waits.findLast(({ label, failedTry }) => failedTry && label === step)?.failedTry;
+  if (last === undefined) return "";
+  return `after ${formatCount(last.number)} failed ${last.number === 1 ? "try" : "tries"}`;
+}

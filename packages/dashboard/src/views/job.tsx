@@ -8,14 +8,16 @@ import {
   type WaitRow,
 } from "@mesh/views";
 import type { ComponentChildren } from "preact";
+import { useRef } from "preact/hooks";
 import { verbsOfJob } from "../api/bulk-actions.ts";
 import { useData } from "../api/data.ts";
-import { cancel, deleteJob, promote, retry, runAgain } from "../api/job-actions.ts";
+import { cancel, deleteJob, jobLabel, promote, retry, runAgain } from "../api/job-actions.ts";
 import { jobPath, to } from "../api/links.ts";
 import {
   ActionButton,
   ExactTime,
   Loading,
+  Name,
   ProgressBar,
   readable,
   Status,
@@ -42,7 +44,7 @@ interface Props {
 const isUnfinished = ({ status }: Pick<Job, "status">): boolean =>
   status === "pending" || status === "running";
 
-/** The delayed step that alone holds the Job. `promote` does not shorten its delay. */
+/** The delayed step that alone holds the Job. */
 const awaitedStep = ({ waiting, waits }: Job): WaitRow | undefined =>
   waiting ? undefined : waits?.find(({ isCurrent }) => isCurrent);
 
@@ -53,21 +55,35 @@ export function JobView(props: {
 }) {
   const { namespace, id, about } = props;
   const path = `${about?.hasQueue ? "queue/" : ""}${jobPath({ namespace, id })}`;
-  const { value: job } = useData<Job>(about && path, {
+  const { value: job, error } = useData<Job>(about && path, {
     pollWhile: (one) =>
       one.status === "running" || one.children?.some(({ status }) => status === "running") === true,
   });
+  const shownPath = useRef<string>();
+  if (job !== undefined) shownPath.current = path;
+  const isDeleted = error?.status === 404 && shownPath.current === path;
   return (
     <div class="job-details">
       <nav aria-label="Breadcrumb">
         {job?.schedule === undefined ? (
           <a href={to.jobs}>Jobs</a>
         ) : (
-          <a href={to.schedule(namespace, job.schedule)}>{job.scheduleLabel ?? job.schedule}</a>
+          <a href={to.schedule(namespace, job.schedule)}>
+            <Name namespace={namespace}>{job.scheduleLabel ?? job.schedule}</Name>
+          </a>
         )}{" "}
         /
       </nav>
-      {job && about ? <Header job={job} about={about} /> : <h1>{id}</h1>}
+      {job && about ? (
+        <Header job={job} about={about} />
+      ) : (
+        <header class="row">
+          <h1>
+            <Name namespace={namespace}>{id}</Name>
+          </h1>
+          {isDeleted && <Status of="deleted" />}
+        </header>
+      )}
       <RefusalNotes subject="This Job" refusals={job?.refusals} />
       {job && about ? <Details job={job} about={about} /> : <Loading />}
     </div>
@@ -80,7 +96,13 @@ function Header({ job, about }: Props) {
   const { namespace, id, status, occurrenceAt } = job;
   return (
     <header class="row">
-      <h1>{titleOf(job)}</h1>
+      <h1>
+        {occurrenceAt === undefined ? (
+          <Name namespace={namespace}>{id}</Name>
+        ) : (
+          titleOf(occurrenceAt)
+        )}
+      </h1>
       <Status of={stateOf(status, job)} />
       {!isUnfinished(job) && <UnreadPill messages={job.unreadMessages} />}
       {job.failedDependency !== undefined && <span class="pill failed">dependency failed</span>}
@@ -102,16 +124,13 @@ function Header({ job, about }: Props) {
           )
         )}
         {verbs.includes("retry") && <ActionButton kind="main" action={retry(job)} />}
-        {verbs.includes("promote") && !awaitedStep(job) && (
-          <ActionButton kind="main" action={promote(job)} />
-        )}
+        {verbs.includes("promote") && <ActionButton kind="main" action={promote(job)} />}
       </div>
     </header>
   );
 }
 
-function titleOf({ id, occurrenceAt }: Job): string {
-  if (occurrenceAt === undefined) return id;
+function titleOf(occurrenceAt: string): string {
   const at = Date.parse(occurrenceAt);
   return `${at % MINUTE === 0 ? clock(at) : seconds(at)}, ${day(at, Date.now())}`;
 }
@@ -146,7 +165,7 @@ function Details({ job, about }: Props) {
           <Attempts job={job} about={about} />
           {logs.length > 0 && <Logs logs={logs} droppedLogs={droppedLogs} />}
           {about.parts.includes("output") && lastStarted && <Output of={lastStarted} />}
-          <History why={job.why} waits={job.waits ?? []} />
+          <History why={job.why} waits={job.waits ?? []} hasEnded={!isUnfinished(job)} />
         </div>
         <div>
           {input !== undefined && (
@@ -166,7 +185,7 @@ function Details({ job, about }: Props) {
           )}
           {steps.length > 0 && (
             <Section name="Completed steps">
-              <Steps steps={steps} />
+              <Steps steps={steps} waits={job.waits ?? []} />
             </Section>
           )}
           {after.length > 0 && (
@@ -227,13 +246,19 @@ function Children(props: { readonly job: Job; readonly counts: NonNullable<Job["
   const sum = (some: readonly Pick<WaitRow, "count">[]) =>
     some.reduce((total, { count = 0 }) => total + count, 0);
   const total = Math.max(sum(counts), sum(props.job.waits ?? []));
+  const countWith = (status: string): number => sum(counts.filter((one) => one.status === status));
   const deleted = total - sum(counts);
   const children = (count: number) => `${formatCount(count)} ${count === 1 ? "child" : "children"}`;
   return (
     <Section name="Children">
       <ul class="card job-items">
         <li>
-          <ProgressBar done={total - sum(counts.filter(isUnfinished))} total={total} />
+          <ProgressBar
+            done={total - sum(counts.filter(isUnfinished))}
+            total={total}
+            failed={countWith("failed")}
+            cancelled={countWith("cancelled")}
+          />
         </li>
         {counts.map(({ status, count }) => (
           <li key={status} class="job-link">
@@ -261,7 +286,7 @@ const HANDLER_REASONS = ["paused", "groupLimit", "globalLimit", "rateLimit", "or
 function Wait({ job, wait }: { readonly job: Job; readonly wait: NonNullable<Job["wait"]> }) {
   const { reason, message, blockedBy } = wait;
   const text = message.startsWith(`${job.id} `) ? `It${message.slice(job.id.length)}` : message;
-  // `whyJob` reads no steps, and so takes a delayed step for a snooze.
+  // `whyJob` names the step, but not the error of its last try.
   const step = awaitedStep(job);
   return (
     <Section name="Why it waits">
@@ -318,7 +343,7 @@ const JobLinks = ({ jobs }: { readonly jobs: readonly JobLink[] }) => (
   <ul class="card job-items">
     {jobs.map((job) => (
       <li key={keyOf(job)} class="job-link">
-        {job.status ? <a href={to.job(job.namespace, job.id)}>{job.id}</a> : job.id}
+        {job.status ? <a href={to.job(job.namespace, job.id)}>{jobLabel(job)}</a> : jobLabel(job)}
         {job.status ? (
           <Status of={stateOf(job.status, job)} />
         ) : (

@@ -115,7 +115,9 @@ function Results(
                 Refresh
               </button>
             )}
-            {selected === 0 && hasQueue && jobs.length > 0 && <MatchingActions filter={filter} />}
+            {selected === 0 && hasQueue && jobs.length > 0 && (
+              <MatchingActions filter={filter} jobs={jobs} />
+            )}
           </div>
         </div>
         <div {...listeners}>
@@ -142,8 +144,9 @@ function listsAllRetries({ status, waiting = "retry", work: _, ...others }: JobF
   return status === "pending" && isRetry && describeFilter(others).length === 0;
 }
 
-function MatchingActions({ filter }: { readonly filter: JobFilter }) {
-  return verbsOfFilter(filter).map((verb) => {
+function MatchingActions(props: { readonly filter: JobFilter; readonly jobs: JobList["items"] }) {
+  const { filter, jobs } = props;
+  return verbsOfFilter(filter, jobs).map((verb) => {
     const action = changeMatching(verb, filter);
     return (
       <ActionButton key={verb} kind={action.isDanger ? "danger" : ""} action={action}>

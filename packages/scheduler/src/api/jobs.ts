@@ -22,6 +22,7 @@ import {
 } from "../manage/bulk.ts";
 import { type Canceller, createCanceller } from "../manage/canceller.ts";
 import { writeWithin } from "../manage/in-transaction.ts";
+import { promotionIn, withoutStepWaits } from "../manage/promote.ts";
 import { reschedule } from "../manage/reschedule.ts";
 import { discardMessage, retryJobs } from "../manage/retry.ts";
 import { checkDeletable, deletion, rewriteJobs } from "../manage/rewrite.ts";
@@ -41,7 +42,6 @@ import type { Handler } from "../model/handler.ts";
 import type { WorkByName } from "../model/handler-context.ts";
 import { readJob } from "../model/job-state.ts";
 import type { JobKey, JobRecord } from "../model/records.ts";
-import { promotion } from "../model/writes.ts";
 import { EARLIER_IDS, type Repeatable, type Runtime } from "../runtime/context.ts";
 import { namespaceOf } from "../validation/input.ts";
 import type { Worker } from "../worker/worker.ts";
@@ -239,7 +239,10 @@ export interface DeleteCalls {
 
 /** The scheduler's methods for starting Jobs early. Limits and pauses still hold. */
 export interface PromoteCalls {
-  /** Makes a delayed, snoozed or backing-off Job due now. Returns false for any other Job. */
+  /**
+   * Makes a delayed, snoozed or backing-off Job due now. Returns false for any other Job, such as
+   * one that waits for a message, children or a step.
+   */
   promote(jobId: string, options?: InNamespace): Promise<boolean>;
   /** Promotes the matching Jobs, in batches. */
   promoteMany(filter: FilterOf<BulkFilter>): Promise<{ readonly count: number }>;
@@ -306,7 +309,8 @@ export function manageCalls(
     },
     async promote(id, options) {
       const [{ store }, records] = await load(jobKey("promote", id, options));
-      return (await rewriteJobs(store, records, (job) => promotion(job, store.now()))) > 0;
+      const jobs = await withoutStepWaits(store, records);
+      return (await rewriteJobs(store, jobs, promotionIn(store))) > 0;
     },
     async reschedule(id, options) {
       const key = jobKey("reschedule", id, options);

@@ -1,8 +1,8 @@
 import type { Interval } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { overdueSince } from "@mesh/views";
-import { FAILURE_WINDOW_MS } from "../inspect/attention.ts";
 import { mergedTest, mergesBehindRuns } from "../inspect/merged-occurrences.ts";
+import { FAILURE_WINDOW_MS } from "../inspect/open-failures.ts";
 import { explainTurn } from "../inspect/why-job.ts";
 import type { LedgerRecord, ScheduleKey, ScheduleRecord } from "../model/records.ts";
 import { runKeysOf } from "../model/schedule.ts";

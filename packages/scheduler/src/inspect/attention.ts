@@ -25,7 +25,12 @@ import { cached } from "./cache.ts";
 import { type DependentsOf, readDependents } from "./dependents.ts";
 import { isoText, type Naming, PLAIN } from "./job-page.ts";
 import { caughtUpTest, mergedTest } from "./merged-occurrences.ts";
-import { type Failure, type FailureGroup, findOpenFailures } from "./open-failures.ts";
+import {
+  FAILURE_WINDOW_MS,
+  type Failure,
+  type FailureGroup,
+  findOpenFailures,
+} from "./open-failures.ts";
 import { OVERDUE_REASON, overdueMarks, overdueOf } from "./overdue.ts";
 import { findRefusedJobs } from "./refused-jobs.ts";
 import { awaitedRunOf, findBacklogs, occurrencesOf } from "./schedule-page.ts";
@@ -35,9 +40,6 @@ import { asWoken } from "./woken.ts";
 // The dashboard's "Needs attention" list and timeline, which no method of a scheduler returns.
 
 const DAY = 86_400_000;
-
-/** The failures of Jobs that were created longer ago are not listed. */
-export const FAILURE_WINDOW_MS = 7 * DAY;
 
 /** The most schedules that are shown with a problem, and the most with missed occurrences. */
 const SHOWN = 1_000;
@@ -357,6 +359,7 @@ async function findStrips(
       count,
       ...why,
       ...times,
+      restartedAt: count > 1 ? undefined : summary?.restartedAt,
       ...(jobId === undefined || count > 1 || isDeleted ? {} : { jobId }),
       waitingSince: job && waitingSince(job, store.now()),
       leaseExpiredAt: job && leaseExpiredAt(job, store.now()),

@@ -1,7 +1,8 @@
 import type { Check, Instant } from "@mesh/input";
 import { flag, isInstant, mapOf, oneOf, problem, quote, wholeNumber } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
-import { JOB_FILTERS, type JobFilterField } from "@mesh/views";
+import { JOB_FILTERS, type JobFilterField, summarizeError, withoutFrames } from "@mesh/views";
+import { earliest } from "../model/collections.ts";
 import type { When } from "../model/enqueued-job.ts";
 import { lastErrorOf } from "../model/error-pattern.ts";
 import { typeError } from "../model/errors.ts";
@@ -20,6 +21,7 @@ import {
   satisfying,
 } from "../validation/input.ts";
 import { checkOrder, optionalInstantOf } from "../validation/instants.ts";
+import { summaryOf } from "./views.ts";
 
 /** Selects the Jobs that match every given field. */
 export interface JobsFilter {
@@ -44,8 +46,9 @@ export interface JobsFilter {
   readonly since?: When | undefined;
   readonly until?: When | undefined;
   /**
-   * A substring of the id, the group, the input or an attempt's error, in any letter case. In
-   * `retryMany`, `cancelMany`, `promoteMany` and `deleteMany`, a group's name must match whole.
+   * A substring of the id, the group, the input or an attempt's error without its stack frames, in
+   * any letter case. In `retryMany`, `cancelMany`, `promoteMany` and `deleteMany`, a group's name
+   * must match whole.
    */
   readonly search?: string | undefined;
 }
@@ -59,10 +62,14 @@ export interface DashboardFilter extends JobsFilter {
    * Job that may also be due.
    */
   readonly waiting?: string | undefined;
+  /** `open` for the failed Jobs without a schedule that "Needs attention" counts. */
+  readonly failure?: string | undefined;
   /** Excludes Jobs that did not exist then, or had another status. */
   readonly asOf?: Instant | undefined;
   /** `search` matches a group only by its whole name. No route takes this field. */
   readonly needsWholeGroup?: boolean | undefined;
+  /** `search` matches only the line of an error that a row shows. No route takes this field. */
+  readonly searchesRow?: boolean | undefined;
 }
 
 /** A filter after `resolveFilter`. */
@@ -71,6 +78,8 @@ export interface ResolvedFilter extends DashboardFilter {
   readonly works: readonly string[] | undefined;
   /** With `waiting`: the Jobs that count as due because their wait is over, by `keyText`. */
   readonly woken?: ReadonlyMap<string, unknown> | undefined;
+  /** With `failure`: the Jobs that it selects, without their attempts, by `keyText`. */
+  readonly open?: ReadonlyMap<string, JobRecord> | undefined;
 }
 
 /** A filter, split into the conditions that a store's indexes cover and a test for the rest. */
@@ -140,6 +149,7 @@ export const DASHBOARD_FIELDS: Readonly<Record<JobFilterField | "cursor", Check>
   isDue: flag,
   error: text,
   waiting: listed("waiting"),
+  failure: listed("failure"),
   cursor: anyValue,
 };
 
@@ -185,9 +195,12 @@ const WAITING_HINTS: Readonly<Record<string, string>> = {
 };
 
 export function selectionOf({ store, redactor }: Runtime, filter: ResolvedFilter): Selection {
-  const { work, works, isDue, status, group, unique, error, waiting, asOf } = filter;
+  const { work, works, isDue, status, group, unique, error, waiting, open, asOf } = filter;
   if (waiting !== undefined && status !== "pending") {
     throw typeError("invalidArgument", "waiting applies to queued Jobs: add status=pending");
+  }
+  if (open !== undefined && status !== "failed") {
+    throw typeError("invalidArgument", "failure applies to failed Jobs: add status=failed");
   }
   const now = asOf ?? store.now();
   const since = optionalInstantOf(filter.since, "since", now);
@@ -197,7 +210,7 @@ export function selectionOf({ store, redactor }: Runtime, filter: ResolvedFilter
   const usesFailureTime = status === "failed" && (since ?? until) !== undefined;
   const isInSpan = (at: Instant): boolean => at >= (since ?? at) && at <= (until ?? at);
   const hasText = (record: JobRecord): boolean =>
-    search === undefined || contains(record, search, filter.needsWholeGroup);
+    search === undefined || contains(record, search, filter);
   // Redacting is slower than searching, so it comes second.
   const showsText = (record: JobRecord): boolean =>
     search === undefined || (hasText(record) && (!redactor || hasText(redactor.job(record))));
@@ -215,6 +228,8 @@ export function selectionOf({ store, redactor }: Runtime, filter: ResolvedFilter
   const parent = filter.parent === undefined ? undefined : { id: filter.parent };
   const namespace = (unique ?? parent) === undefined ? filter.namespace : namespaceOf(filter);
   const optional = { parent, works, due: isDue === undefined ? undefined : { isDue, at: now } };
+  const createdSince = usesFailureTime ? undefined : since;
+  const oldestOpenAt = earliest(Array.from(open?.values() ?? [], (job) => job.createdAt)) ?? now;
   return {
     scan: {
       ...optional,
@@ -223,12 +238,13 @@ export function selectionOf({ store, redactor }: Runtime, filter: ResolvedFilter
       groupKey: group && groupKeyOf(namespaceOf(filter), group),
       work,
       status,
-      createdSince: usesFailureTime ? undefined : since,
+      createdSince: open ? Math.max(oldestOpenAt, createdSince ?? 0) : createdSince,
       createdUntil: asOf === undefined ? until : Math.min(asOf, until ?? asOf),
       hint: searchHint ?? WAITING_HINTS[waiting ?? ""],
     },
     matches: (record) =>
       matchesOptional(record, optional) &&
+      (open?.has(keyText(record)) ?? true) &&
       (unique === undefined || factsOf(record).unique === unique) &&
       (!usesFailureTime || isInSpan(storedState(record).job?.completedAt ?? record.createdAt)) &&
       (asOf === undefined || hadStatusAt(record, asOf)) &&
@@ -244,16 +260,28 @@ function hintOf(search: string): string | undefined {
   return parts.sort((a, b) => b.length - a.length)[0]?.toLowerCase();
 }
 
-function contains(record: JobRecord, search: string, needsWholeGroup = false): boolean {
+function contains(
+  record: JobRecord,
+  search: string,
+  { needsWholeGroup, searchesRow }: DashboardFilter,
+): boolean {
   const spec = JSON.parse(record.spec) as WorkSpec;
-  const input = JSON.stringify(spec.input)?.toLowerCase() ?? "";
-  // Text may be copied from indented JSON, or need escaping in it.
-  const spellings = [search, search.replaceAll('": ', '":'), JSON.stringify(search).slice(1, -1)];
-  if (spellings.some((text) => input.includes(text))) return true;
+  if (indexInJson(JSON.stringify(spec.input) ?? "", search) !== undefined) return true;
   const group = spec.group?.toLowerCase();
   if (needsWholeGroup ? group === search : group?.includes(search)) return true;
-  const errors = storedState(record).tasks?.map(({ message }) => message) ?? [];
-  return [record.id, ...errors].some((value) => value?.toLowerCase().includes(search));
+  const has = (value: string): boolean => value.toLowerCase().includes(search);
+  if (has(record.id)) return true;
+  if (!storedState(record).tasks?.some(({ message = "" }) => has(withoutFrames(message))))
+    return false;
+  if (!searchesRow) return true;
+  return record.status !== "succeeded" && has(summarizeError(summaryOf(record).explanation));
+}
+
+/** Where a lower-case search matches. It may be copied from indented JSON, or need escaping. */
+export function indexInJson(json: string, search: string): number | undefined {
+  const lowered = json.toLowerCase();
+  const spellings = [search, search.replaceAll('": ', '":'), JSON.stringify(search).slice(1, -1)];
+  return spellings.map((text) => lowered.indexOf(text)).find((index) => index >= 0);
 }
 
 export function formatCursor({ createdAt, namespace, id }: JobPosition): string {

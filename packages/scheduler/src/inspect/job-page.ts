@@ -6,11 +6,17 @@ import { readAttempts } from "../jobs/attempts.ts";
 import { unknownJob } from "../model/errors.ts";
 import { factsOf, parentOf, readJob, type WorkSpec, type WorkState } from "../model/job-state.ts";
 import { explainCause } from "../model/losses.ts";
-import { dueAtOf, leaseExpiredAt } from "../model/phase.ts";
+import { dueAtOf, isDue, leaseExpiredAt } from "../model/phase.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import { scheduleLabel } from "../model/schedule.ts";
 import { decodeOutcome } from "../model/values.ts";
-import { callPrefixOf, describeWaits, waitingSince, waitsOf } from "../model/waits.ts";
+import {
+  callPrefixOf,
+  describeWaits,
+  mayBePromoted,
+  waitingSince,
+  waitsOf,
+} from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { readRelations } from "./dependents.ts";
@@ -62,6 +68,7 @@ export function jobRow(record: JobRecord, naming: Naming, now: Instant): JobRow 
     group,
     priority,
     dueAt: waits.length > 0 ? undefined : isoIfKnown(dueAtOf(record)),
+    canPromote: mayBePromoted(record, now) || undefined,
     waiting: waits.length > 0 ? describeWaits(waits) : undefined,
     ...holdupOf(record, now),
     parent: parentOf(record)?.id,
@@ -101,8 +108,12 @@ export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<Queue
   const { value: result, error: resultError } = decodeOutcome(record.result);
   const wait = await explainJobWait(store, stored);
   const relationsOf = await readRelations(store, [record]);
+  const waits = waitRowsOf(record, entries, store.now());
+  const page = await pageOfJob(runtime, PLAIN, record);
+  const isDelayed = page.dueAt !== undefined && !isDue(record, store.now());
   return {
-    ...(await pageOfJob(runtime, PLAIN, record)),
+    ...page,
+    canPromote: (isDelayed && !waits.some(({ isCurrent }) => isCurrent)) || undefined,
     ...relationsOf(record),
     result,
     resultError,
@@ -110,7 +121,7 @@ export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<Queue
     logs: logs.map((line) => ({ ...line, at: line.at.toISOString() })),
     droppedLogs,
     steps: steps.map((step) => ({ ...step, at: isoText(step.at) })),
-    waits: waitRowsOf(record, entries, store.now()),
+    waits,
     unreadMessages: unread.unreadMessages?.map(({ name, sentAt }) => ({
       name,
       sentAt: sentAt.toISOString(),

@@ -9,7 +9,13 @@ import { queueDirectory } from "../stores/queue-directory.ts";
 import { namespaceOf } from "../validation/input.ts";
 import { cached } from "./cache.ts";
 import { readRelations } from "./dependents.ts";
-import { type DashboardFilter, formatCursor, type ResolvedFilter, selectionOf } from "./filter.ts";
+import {
+  type DashboardFilter,
+  formatCursor,
+  indexInJson,
+  type ResolvedFilter,
+  selectionOf,
+} from "./filter.ts";
 import { isoText, jobRow, type Naming, PLAIN } from "./job-page.ts";
 import { countJobs, findJobs, NO_JOBS, sumCounts } from "./list.ts";
 import { knownRecords, resolveFilter } from "./queue-names.ts";
@@ -18,6 +24,8 @@ import { asWoken } from "./woken.ts";
 // The dashboard's Job list: a page, the counts on its tabs, and the failures by error.
 
 const PREVIEW_LENGTH = 200;
+/** How much of an input precedes the match of a search. A narrow row shows little more. */
+const PREVIEW_LEAD = 16;
 export const MAX_GROUPS = 50;
 /** The most Jobs whose errors one request reads. Their long histories make them slow to read. */
 export const MAX_ERRORS_READ = 1_500;
@@ -27,7 +35,7 @@ export async function readJobList(
   naming: Naming,
   given: DashboardFilter & { readonly cursor?: string | undefined; readonly limit: number },
 ): Promise<JobList> {
-  const query = await resolveFilter(runtime, given);
+  const query = await resolveFilter(runtime, { ...given, searchesRow: true });
   const { records, next } = await findJobs(runtime, query);
   const byId = await findById(runtime, query);
   const others = records.filter((job) => !byId.some((one) => keyText(one) === keyText(job)));
@@ -38,7 +46,7 @@ export async function readJobList(
     return {
       ...jobRow(record, naming, runtime.store.now()),
       ...relationsOf(record),
-      inputPreview: naming === PLAIN ? previewOf(record) : undefined,
+      inputPreview: naming === PLAIN ? previewOf(record, query.search) : undefined,
     };
   });
   return {
@@ -56,15 +64,32 @@ async function findById(runtime: Runtime, filter: ResolvedFilter): Promise<reado
   return (await runtime.store.loadJobs([key])).filter((job) => isInScan(job, scan) && matches(job));
 }
 
-function previewOf({ spec }: JobRecord): string | undefined {
+function previewOf({ spec }: JobRecord, search = ""): string | undefined {
   const json: string | undefined = JSON.stringify(JSON.parse(spec).input);
-  return json && json.length > PREVIEW_LENGTH ? `${json.slice(0, PREVIEW_LENGTH)}…` : json;
+  if (json === undefined) return undefined;
+  const start = Math.max(0, (indexInJson(json, search.toLowerCase()) ?? 0) - PREVIEW_LEAD);
+  const end = start + PREVIEW_LENGTH;
+  return `${start > 0 ? "…" : ""}${json.slice(start, end)}${end < json.length ? "…" : ""}`;
+}
+
+/** The counts by status. `failure` narrows only that of the failed Jobs. */
+export async function readTotals(runtime: Runtime, given: DashboardFilter): Promise<JobTotals> {
+  const filter = await resolveFilter(runtime, given);
+  const totals = await countByStatus(runtime, { ...filter, open: undefined });
+  if (filter.open === undefined) return totals;
+  const { scan, matches } = selectionOf(runtime, { ...filter, status: "failed" });
+  // A failure's time is in its attempts, which `open` lacks.
+  const failed =
+    (filter.since ?? filter.until) === undefined
+      ? [...filter.open.values()].filter((job) => isInScan(job, scan) && matches(job))
+      : (await newestFailures(runtime, filter, MAX_ERRORS_READ)).records;
+  const { counts, all = sumOf(Object.values(counts), Number) } = totals;
+  return { ...totals, counts: { ...counts, failed: failed.length }, all };
 }
 
 /** Exact by queue, handler, namespace and parent; bounded with a group or a time. */
-export async function readTotals(runtime: Runtime, given: DashboardFilter): Promise<JobTotals> {
+async function countByStatus(runtime: Runtime, filter: ResolvedFilter): Promise<JobTotals> {
   const { store } = runtime;
-  const filter = await resolveFilter(runtime, given);
   const countAll = async (namespace?: string) =>
     Object.entries(
       await cached(runtime, `counts ${namespace ?? ""}`, () => countJobs(store, namespace)),
@@ -110,7 +135,7 @@ export async function readFailureGroups(
 ): Promise<FailureGroups> {
   const { records, next } = await newestFailures(
     runtime,
-    await resolveFilter(runtime, filter),
+    await resolveFilter(runtime, { ...filter, searchesRow: true }),
     maxJobs,
   );
   const failures = records

@@ -2,6 +2,7 @@ import type { Instant } from "@mesh/input";
 import { groupBy } from "../model/collections.ts";
 import { factsOf } from "../model/job-state.ts";
 import {
+  byKeyText,
   type JobKey,
   type JobRecord,
   keyText,
@@ -18,6 +19,9 @@ import type { Naming } from "./job-page.ts";
 // Finds the failed Jobs whose work has not been done since. They are read in pages, with a constant
 // number of queries for each page. Later pages leave out the groups of which enough is known, so a
 // group with many failures neither hides another nor is read to its end.
+
+/** The failures of Jobs that were created more than a week ago are not listed. */
+export const FAILURE_WINDOW_MS = 604_800_000;
 
 /** The schedules of one name count as one here, so that an outage of all its keys hides nothing. */
 const MAX_SUBJECTS = 1_000;
@@ -109,6 +113,15 @@ export async function findOpenFailures(
     const hasUnlistedKeys = name !== undefined && (!hasSeenAll || found.isCut.get(name) === true);
     return { ...group, hasUnlistedKeys };
   });
+}
+
+/** The Jobs that the groups without a schedule count, by `keyText`. */
+export async function findOpenJobs(store: InternalStore): Promise<ReadonlyMap<string, JobRecord>> {
+  const groups = await findOpenFailures(store, store.now() - FAILURE_WINDOW_MS, ({ work }) => work);
+  const failures = groups.flatMap(({ schedule, failures }) =>
+    schedule ? [] : [...failures.values()],
+  );
+  return byKeyText(failures.map(({ job }) => job));
 }
 
 const subjectsIn = ({ groups, keyedCount, isCut }: Found): number =>

@@ -32,7 +32,8 @@ export interface HistoryQuery {
   readonly limit: number;
 }
 
-type Row = RunView & Pick<HistoryRow, "why" | "isDeleted" | "causes" | "filled" | "fillable">;
+type Row = RunView &
+  Pick<HistoryRow, "why" | "restartedAt" | "isDeleted" | "causes" | "filled" | "fillable">;
 type Cause = Omit<RunCause, "namespace">;
 
 /** The most occurrences of one gap, and the most runs within a page's gaps, that are examined. */
@@ -64,8 +65,10 @@ export async function readHistory(
     const { row, job } = run;
     const why = isGap(row) ? whyNotRun(run, state?.spec) : reasonText(row.reason, undefined);
     const linked = causes[i]?.map((cause) => ({ namespace, ...cause, ...links.get(cause.id) }));
+    const restartedAt = job && summaryOf(job).restartedAt;
     return {
       ...runView(run),
+      restartedAt: restartedAt === undefined ? undefined : isoText(restartedAt),
       why: why + duringPause(row, pause),
       isDeleted: (row.jobId !== undefined && job === undefined) || undefined,
       causes: linked?.length ? linked : undefined,

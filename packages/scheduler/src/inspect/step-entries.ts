@@ -11,6 +11,7 @@ import { LABEL_LENGTH, labelOf } from "../model/stored-names.ts";
 import { decodeOutcome } from "../model/values.ts";
 import { isRealTime, waitingSince, waitsOf } from "../model/waits.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
+import type { InternalStore } from "../stores/store.ts";
 
 const DUE = / \(due [\w-]{16}\)$/;
 const TRIES = / \(tries [\w-]{16}\)$/;
@@ -96,6 +97,15 @@ export function waitRowsOf(
     const end = byLabel.get(name)?.find(({ at }) => at >= entry.at);
     return timedRows({ ...entry, name }, end, suspension);
   });
+}
+
+/** The delayed step, or the step's next try, for which a snoozed Job is suspended. */
+export async function awaitedStep(
+  store: InternalStore,
+  job: JobRecord,
+): Promise<WaitRow | undefined> {
+  const rows = waitRowsOf(job, await store.jobData.read(job, "step"), store.now());
+  return rows.find(({ isCurrent }) => isCurrent);
 }
 
 const iso = (at: number): string => new Date(at).toISOString();

@@ -247,6 +247,8 @@ interface Summary {
   readonly silentTaskId?: string | undefined;
   readonly firstStartedAt?: Instant | undefined;
   readonly lastStartedAt?: Instant | undefined;
+  /** The first start since the last manual retry; the Job's end if it had none. */
+  readonly restartedAt?: Instant | undefined;
   readonly endedAt?: Instant | undefined;
 }
 
@@ -271,11 +273,20 @@ export function summaryOf(record: JobRecord): Summary {
       silentTaskId: message === undefined ? ended.at(-1)?.id : undefined,
       firstStartedAt: starts.firstAt,
       lastStartedAt: firstStartsOf(tasks).at(-1),
+      restartedAt: restartOf(state),
       endedAt: job.completedAt,
     };
   } catch (error) {
     return { status: record.status as JobStatus, explanation: (error as Error).message };
   }
+}
+
+function restartOf({ job, tasks }: WorkState): Instant | undefined {
+  const { earlierTasks = 0, startedAt } = job.budget ?? {};
+  if (earlierTasks === 0) return undefined;
+  const index = earlierTasks - (job.archived?.count ?? 0);
+  // If that attempt is archived, the time of the retry stands for its start.
+  return index < 0 ? startedAt : (firstStartsOf(tasks.slice(index))[0] ?? job.completedAt);
 }
 
 /** Why a Job ended. After a single attempt, an exhausted retry limit is not worth stating. */

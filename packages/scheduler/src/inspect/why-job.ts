@@ -16,7 +16,7 @@ import type { LeasedJob, WorkerRecord, WorkPause } from "../stores/flow.ts";
 import { type QueueEntry, queueDirectory } from "../stores/queue-directory.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { readsOf, readUsage } from "../stores/usage.ts";
-import { waitRowsOf } from "./step-entries.ts";
+import { awaitedStep } from "./step-entries.ts";
 
 /** The result of `whyJob`. */
 export interface JobWait {
@@ -172,8 +172,7 @@ export function slotsFor(
 
 /** Names the step that a suspended Job waits for. Undefined for the handler's own snooze. */
 async function describeStepWait(store: InternalStore, job: JobRecord): Promise<string | undefined> {
-  const rows = waitRowsOf(job, await store.jobData.read(job, "step"), store.now());
-  const { label, failedTry } = rows.find(({ isCurrent }) => isCurrent) ?? {};
+  const { label, failedTry } = (await awaitedStep(store, job)) ?? {};
   const what = failedTry ? `for try ${failedTry.number + 1} of` : "to run";
   return label && `waits ${what} the step ${quote(label)}`;
 }

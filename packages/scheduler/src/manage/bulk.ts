@@ -10,13 +10,13 @@ import { type PendingEvent, sendEvents } from "../jobs/transitions.ts";
 import { sumOf } from "../model/collections.ts";
 import { parentOf, readJob } from "../model/job-state.ts";
 import { isDue } from "../model/phase.ts";
-import { type JobRecord, keyText } from "../model/records.ts";
-import { promotion } from "../model/writes.ts";
+import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { loadableBatches } from "../stores/batches.ts";
 import { hasFailed } from "../stores/child-summaries.ts";
 import { isCutBySize, type JobPosition, type JobScan } from "../stores/listing.ts";
 import type { InternalStore } from "../stores/store.ts";
+import { promotionIn, withoutStepWaits } from "./promote.ts";
 import { planRetries, reloadJobs, retryJobs } from "./retry.ts";
 import {
   deletion,
@@ -34,6 +34,13 @@ export interface BulkFilter extends JobsFilter {
 }
 
 const BATCH = 500;
+/** How many of its Jobs the dry run of a step names. */
+const EXAMPLES = 10;
+
+interface ChangeOptions extends BulkFilter {
+  /** In a dry run, receives the Jobs that would change. */
+  readonly onFound?: (records: readonly JobRecord[]) => void;
+}
 
 /** Changes a batch. Returns how many of its Jobs changed, or would in a dry run. */
 type Change = (records: readonly JobRecord[]) => Promise<number>;
@@ -106,13 +113,19 @@ export async function bulkStep(
   given: DashboardFilter &
     BulkFilter & { readonly asOf: Instant; readonly cursor?: string | undefined },
 ): Promise<BulkStep> {
-  const query = await resolveFilter(runtime, given);
+  const query = await resolveFilter(runtime, { ...given, searchesRow: true });
   const { status, dryRun, cursor, search, unique, error, waiting, since, until } = query;
   if (cursor === undefined) await convertAll(runtime);
   // Jobs run again in their original order, and no cancellation lets another Job start.
   const order = verb === "cancel" ? "desc" : "asc";
+  const examples: JobKey[] = [];
+  const onFound = (records: readonly JobRecord[]): void => {
+    const first = records.slice(0, EXAMPLES - examples.length);
+    examples.push(...first.map(({ namespace, id }) => ({ namespace, id })));
+  };
   const step = (count: number, next: JobPosition | undefined): BulkStep => ({
     count,
+    examples: dryRun ? examples : undefined,
     cursor: next && formatCursor(next),
     asOf: new Date(query.asOf).toISOString(),
   });
@@ -121,6 +134,7 @@ export async function bulkStep(
       unique ??
       error ??
       waiting ??
+      query.failure ??
       query.works ??
       query.isDue ??
       (status === "failed" ? (since ?? until) : undefined)) === undefined;
@@ -131,13 +145,18 @@ export async function bulkStep(
     const after = cursor === undefined ? undefined : parseCursor(cursor);
     const { scan } = selectionOf(runtime, query);
     const { counts, next } = await runtime.store.manage.tally({ ...scan, order, after });
+    const first = { ...scan, order, limit: EXAMPLES, isBulk: true } as const;
+    if (after === undefined) onFound((await runtime.store.manage.scan(first)).records);
     return step(sumOf(Object.values(counts), Number), next);
   }
   const limit = dryRun ? Infinity : BATCH;
   const { records, next } = await findJobs(runtime, { ...query, limit }, { order, isBulk: true });
   // A dry run of retries cannot follow unique keys from one step to the next.
-  if (dryRun && verb === "retry") return step(records.length, next);
-  return step(await CHANGES[verb](runtime, query)(records), next);
+  if (dryRun && (verb === "retry" || verb === "cancel")) {
+    onFound(records);
+    return step(records.length, next);
+  }
+  return step(await CHANGES[verb](runtime, { ...query, onFound })(records), next);
 }
 
 /** Visits each Job at most once and none newer than the newest at the start, so it always ends. */
@@ -181,12 +200,17 @@ function cancelling(runtime: Runtime, filter: BulkFilter): Change {
     filter.dryRun ? records.length : cancelBatch(runtime, records, filter);
 }
 
-function promoting(runtime: Runtime, filter: BulkFilter): Change {
-  return rewriting(runtime, filter, (job) => promotion(job, runtime.store.now()));
+function promoting(runtime: Runtime, options: ChangeOptions): Change {
+  const promote = rewriting(runtime, options, promotionIn(runtime.store));
+  return async (records) => promote(await withoutStepWaits(runtime.store, records));
 }
 
 /** Keeps `allSpared` up to date, by key. */
-function deleting(runtime: Runtime, filter: BulkFilter, allSpared: Map<string, SparedJob>): Change {
+function deleting(
+  runtime: Runtime,
+  filter: ChangeOptions,
+  allSpared: Map<string, SparedJob>,
+): Change {
   const remove = rewriting(runtime, filter, deletion);
   const counted = new Set<string>();
   return async (records) => {
@@ -219,15 +243,23 @@ async function withoutAwaited(
   return records.filter((record) => !awaited.has(keyText(record)));
 }
 
-function rewriting({ store }: Runtime, { dryRun }: BulkFilter, writeOf: WriteOf): Change {
-  return async (records) =>
-    dryRun ? writesOf(records, writeOf).length : rewriteJobs(store, records, writeOf);
+function rewriting(
+  { store }: Runtime,
+  { dryRun, onFound }: ChangeOptions,
+  writeOf: WriteOf,
+): Change {
+  return async (records) => {
+    if (!dryRun) return rewriteJobs(store, records, writeOf);
+    const found = writesOf(records, writeOf).flatMap(({ before }) => before ?? []);
+    onFound?.(found);
+    return found.length;
+  };
 }
 
 /** A deletion also loads the parents of its Jobs, which can be much larger than those. */
 function deletingInParts(
   runtime: Runtime,
-  filter: BulkFilter,
+  filter: ChangeOptions,
   spared = new Map<string, SparedJob>(),
 ): Change {
   const remove = deleting(runtime, filter, spared);

@@ -9,7 +9,7 @@ import {
   RetryAfterError,
   type SchedulerEvent,
 } from "../../src/index.ts";
-import { claimJobs } from "../support/claims.ts";
+import { claimJobs, wakeEarly } from "../support/claims.ts";
 import { START } from "../support/exchange.ts";
 import { intercept } from "../support/intercept.ts";
 import { isBun, itExceptOnBun } from "../support/runtime.ts";
@@ -147,10 +147,10 @@ function errors(storeAt: StoreAt): void {
   });
 
   it("is thrown again after the loss of a worker", async () => {
-    const { run, send, store, client } = await worldOf(storeAt, billing(new Error("declined")));
+    const { run, send, store } = await worldOf(storeAt, billing(new Error("declined")));
     await run();
     await send(1, "shipped");
-    await client.promote("p");
+    await wakeEarly(store, "p");
     await claimJobs(store, { works: ["parent"], worker: "dead", limit: 1, leaseMs: 1_000 });
     expect(await run(2)).toMatchObject({ result: "invoice", attempts: 2 });
   });

@@ -7,7 +7,7 @@ import {
   type JobHandlers,
   type SchedulerEvent,
 } from "../../src/index.ts";
-import { claimJobs } from "../support/claims.ts";
+import { claimJobs, wakeEarly } from "../support/claims.ts";
 import { START, WAIT } from "../support/exchange.ts";
 import type { StoreAt } from "./flow.ts";
 
@@ -382,12 +382,12 @@ function messages(storeAt: StoreAt): void {
   });
 
   it("time out from the first call, and keep that outcome", async () => {
-    const { run, scheduler, calls } = await worldOf(storeAt, async ({ receive }) => [
+    const { run, scheduler, store, calls } = await worldOf(storeAt, async ({ receive }) => [
       (await receive("approval", { timeoutSeconds: 60 })) ?? "timeout",
       await receive("end", DAY),
     ]);
     await run();
-    await scheduler.promote("p");
+    await wakeEarly(store, "p");
     await run(59);
     await run(1);
     await scheduler.send("p", "approval", "late");

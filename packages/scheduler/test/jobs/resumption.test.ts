@@ -198,7 +198,7 @@ it("a stored delay holds after a deploy has removed the option", async () => {
   const { id } = await test.enqueue({ work: "a" });
   await test.runDue();
   options = {};
-  await test.promote(id);
+  await test.reschedule(id, { delaySeconds: 0 });
   expect((await test.waitFor(id)).result).toBe(60_000);
 });
 

@@ -1,3 +1,5 @@
+import { rewriteJobs } from "../../src/manage/rewrite.ts";
+import { promotion } from "../../src/model/writes.ts";
 // Takes Jobs in one exchange, as another worker would. The test plays that worker, or lets it die.
 
 import type { JobRecord } from "../../src/model/records.ts";
@@ -31,4 +33,10 @@ async function take(store: Store, claim: Claim, mayReserve: boolean) {
   });
   if (failure) throw failure.error;
   return jobs;
+}
+
+/** Makes a waiting Job due before its wait is over, which `promote` does not do. */
+export async function wakeEarly(store: InternalStore, id: string): Promise<void> {
+  const jobs = await store.loadJobs([{ namespace: "default", id }]);
+  await rewriteJobs(store, jobs, (job) => promotion(job, store.now()));
 }
