@@ -33,7 +33,7 @@ const testArrows = { concurrency: ["jobs"] };
 /** What each package may use of others at run time; in its `testing` entry, fast-check too. */
 const libraries = {
   input: [],
-  views: [],
+  views: ["ansi-regex"],
   dashboard: ["preact"],
   cron: [],
   jobs: [],

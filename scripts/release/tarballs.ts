@@ -117,6 +117,8 @@ export function stageManual(
   }
 }
 
+const DASHBOARD_LIBRARIES = ["ansi-regex", "preact"];
+
 /** The folders of third-party packages whose code is in the build, according to its source maps. */
 function bundledPackages({ folder, manifest }: Workspace): readonly string[] {
   const dist = join(root, folder, "dist");
@@ -125,11 +127,12 @@ function bundledPackages({ folder, manifest }: Workspace): readonly string[] {
     .flatMap((name): string[] => JSON.parse(readFileSync(join(dist, name), "utf8")).sources)
     .flatMap((source) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(source)?.[0] ?? [])
     .map((path) => resolve(dist, path));
-  // The dashboard is embedded as a string, so no source map lists its framework.
+  // The dashboard is embedded as a string, so no source map lists its libraries.
   const hasDashboard = ["@mesh/dashboard", "@mesh/fleet"].some(
     (name) => manifest.devDependencies?.[name],
   );
-  if (hasDashboard) found.push(join(root, "node_modules/preact"));
+  if (hasDashboard)
+    found.push(...DASHBOARD_LIBRARIES.map((name) => join(root, "node_modules", name)));
   // The builds of the init are embedded too, and contain a C library.
   if (manifest.devDependencies?.["@mesh/host"]) found.push(...INIT_LIBRARIES);
   return [...new Set(found)].sort();

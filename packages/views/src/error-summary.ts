@@ -1,5 +1,7 @@
 // Reads the text that a worker stores for a thrown error. Any other text is one plain message.
 
+import { plainText } from "./terminal-text.ts";
+
 /** The thrown error, or one that is nested in it. */
 export interface ErrorPart {
   /** What a reader needs of its message, on one line. */
@@ -31,7 +33,7 @@ export const withoutFrames = (text: string): string => text.replace(FRAMES, "");
 
 /** The thrown error, followed by its `errors` and causes. The root cause is last. */
 export const splitError = (text: string): readonly ErrorPart[] =>
-  withoutFrames(text).split(NESTED).map(partOf);
+  text.split(NESTED).map((part) => partOf(withoutFrames(plainText(part))));
 
 /** The first line may say nothing: validators go on with JSON, and ORMs end with the cause. */
 function partOf(text: string): ErrorPart {

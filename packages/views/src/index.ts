@@ -66,3 +66,4 @@ export type {
   RunCause,
   SchedulePage,
 } from "./schedule-page.ts";
+export { plainText } from "./terminal-text.ts";

@@ -1,4 +1,4 @@
-import { formatCount, type WaitRow } from "@mesh/views";
+import { formatCount, plainText, type WaitRow } from "@mesh/views";
 import { occurrenceTime } from "./times.ts";
 
 /** A wait in words, with local times. Its label is the user's text, and stays as it is. */
@@ -8,7 +8,7 @@ export function describeWait(wait: WaitRow, now: number, hasJobEnded = false): s
   const verb = isCurrent ? "It is waiting" : "It waited";
   if (wait.failedTry) {
     const { number, message } = wait.failedTry;
-    const failure = `Try ${formatCount(number)} of the step "${label}" failed: ${message}`;
+    const failure = `Try ${formatCount(number)} of the step "${label}" failed: ${plainText(message)}`;
     if (until === undefined) return `${failure}. That was its last try.`;
     const isAhead = isCurrent || (!hasJobEnded && Date.parse(until) > now);
     return `${failure}. The next try ${isAhead ? "is" : "was"} due at ${time(until)}.`;

@@ -1,3 +1,5 @@
+import { plainText } from "@mesh/views";
+
 export interface ErrorParts {
   /** The message, with its code and any aggregated errors. */
   readonly message: string;
@@ -11,7 +13,7 @@ const FRAME = /^\s+at .*(:\d+|\)|>|\.\.\.)$/;
 
 /** Splits the text that a worker stores for a thrown error. Any other text is all `message`. */
 export function parseError(text: string): ErrorParts {
-  const [own = "", ...causes] = text.split("\nCaused by: ");
+  const [own = "", ...causes] = text.split("\nCaused by: ").map(plainText);
   const [first = "", ...lines] = own.split("\n");
   return {
     message: [first, ...lines.filter((line) => !FRAME.test(line))].join("\n"),

@@ -1,4 +1,4 @@
-import type { ContainerStrip } from "@mesh/views";
+import { type ContainerStrip, plainText } from "@mesh/views";
 import { useNow } from "../api/connection.ts";
 import { useData } from "../api/data.ts";
 import { Ago, Empty, Loading } from "../components/kit.tsx";
@@ -120,7 +120,7 @@ function One({ node }: { readonly node: Node }) {
       )}
       {status?.problems.map(({ message }) => (
         <p class="bad" key={message}>
-          {message}
+          {plainText(message)}
         </p>
       ))}
       <Use

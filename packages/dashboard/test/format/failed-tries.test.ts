@@ -6,7 +6,7 @@ const failed = {
   kind: "step",
   label: "call",
   since,
-  failedTry: { number: 2, message: "no" },
+  failedTry: { number: 2, message: "\x1b[31mno\x1b[0m" },
 } as const;
 
 it.each([

@@ -23,3 +23,9 @@ it("separates the message, the stack frames and each cause", () => {
 it.each(["", "Error: invalid order\n  at least one item is required"])("keeps %j whole", (text) => {
   expect(parseError(text)).toEqual({ message: text, causes: [], frames: [] });
 });
+
+it("leaves out terminal codes, also those around a stack frame", () => {
+  const text = "Error: \x1b[32mOK\x1b[0m\n10%\r100%\n\x1b[90m    at run (a.js:1:1)\x1b[39m";
+  const frames = ["at run (a.js:1:1)"];
+  expect(parseError(text)).toEqual({ message: "Error: OK\n100%", causes: [], frames });
+});
