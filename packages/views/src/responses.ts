@@ -216,6 +216,12 @@ export interface JobRow {
   readonly waitingSince?: At | undefined;
   /** Set while the Job's worker is lost, until another worker takes the Job back. */
   readonly leaseExpiredAt?: At | undefined;
+  /** In a fleet: the Job's node, while that sends no heartbeat. `leaseExpiredAt` is the node's. */
+  readonly lostNode?: string | undefined;
+  /** In a fleet: why no node takes this Job, which is due, as in "1 node: 1 lacks cpu". */
+  readonly unplaced?: string | undefined;
+  /** Of the last finished attempt. A row has none if that did not exit by itself. */
+  readonly exitCode?: number | undefined;
   /** The id of the Job that created it with `children`. */
   readonly parent?: string | undefined;
   /** The input as JSON, cut around the match of a search; only in `queue/jobs` of a service. */
@@ -270,7 +276,6 @@ export interface JobPage extends JobRow {
   /** The schedule's name and key, if `schedule` is an id that was derived from them. */
   readonly scheduleLabel?: string | undefined;
   readonly input?: unknown;
-  readonly exitCode?: number | undefined;
   readonly list: readonly Attempt[];
   readonly backoffLimit?: number | undefined;
   /** Why it ran when it did, and why it ended: one sentence for each fact. */
@@ -336,6 +341,8 @@ export interface RunRow {
   /** As in `JobRow`. */
   readonly waitingSince?: At | undefined;
   readonly leaseExpiredAt?: At | undefined;
+  readonly lostNode?: string | undefined;
+  readonly unplaced?: string | undefined;
   readonly attempts?: number | undefined;
   readonly exitCode?: number | undefined;
   readonly message?: string | undefined;

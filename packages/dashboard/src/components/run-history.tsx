@@ -14,6 +14,7 @@ import { withQuery } from "../api/job-filter.ts";
 import { to } from "../api/links.ts";
 import { backfill } from "../api/schedule-actions.ts";
 import { idOf } from "../api/schedule-names.ts";
+import { describeExit, describeNodeWait } from "../format/run-facts.ts";
 import { describedZone, needsSeconds } from "../format/schedule-timing.ts";
 import { inOtherZone, lateness, localInput, MINUTE, occurrenceTime } from "../format/times.ts";
 import { countOfOccurrences, stateOf } from "../format/words.ts";
@@ -180,15 +181,13 @@ const ORIGINS: Readonly<Record<string, string>> = {
 };
 
 function describeRun(run: HistoryRow, hasQueue: boolean): string {
-  const { origin, status, message, exitCode = 0, attempts = 0 } = run;
-  const hasSucceeded = status === "succeeded";
-  // A handler's thrown error is stored as exit code 1, unless it names another.
-  const hasExitCode = !hasSucceeded && exitCode !== 0 && !(hasQueue && exitCode === 1);
+  const { origin, message, attempts = 0 } = run;
   const facts = [
     ORIGINS[origin.split(":")[0] as string],
     attempts > 1 && `${attempts} attempts`,
-    hasExitCode && `exit code ${exitCode}`,
+    describeExit(run, hasQueue),
     message && summarizeError(message),
+    describeNodeWait(run),
     run.isDeleted && "its Job is no longer stored",
   ];
   return facts.filter(Boolean).join(", ");

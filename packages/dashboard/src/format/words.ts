@@ -24,8 +24,13 @@ export const countOfDependents = ({ count, countIsExact }: Dependents): string =
  */
 export function stateOf(
   status: string,
-  job: { readonly waitingSince?: unknown; readonly leaseExpiredAt?: unknown },
+  job: {
+    readonly waitingSince?: unknown;
+    readonly leaseExpiredAt?: unknown;
+    readonly lostNode?: unknown;
+  },
 ): string {
+  if (status === "running" && job.lostNode !== undefined) return "nodeLost";
   if (status === "running" && job.leaseExpiredAt !== undefined) return "lost";
   return job.waitingSince === undefined ? status : "waiting";
 }
@@ -41,6 +46,7 @@ export const WORDS: Readonly<Record<string, string>> = {
   anyPending: "queued or waiting",
   running: "running",
   lost: "worker lost",
+  nodeLost: "node lost",
   succeeded: "succeeded",
   failed: "failed",
   cancelled: "cancelled",

@@ -70,7 +70,7 @@ function outcomeOf(attempt: Attempt, { list, status, leaseExpiredAt }: JobPage):
 }
 
 function describe(attempt: Attempt, outcome: Outcome, duration: string, hasNodes: boolean): string {
-  if (outcome === "lost") return "its worker is lost";
+  if (outcome === "lost") return hasNodes ? "out of contact" : "its worker is lost";
   const { exitCode = 0, failure, startedAt } = attempt;
   if (outcome === "running") return `running for ${duration}`;
   const when = startedAt === undefined ? "before it started" : `after ${duration}`;

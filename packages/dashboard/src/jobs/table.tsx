@@ -5,6 +5,7 @@ import type { JobFilter } from "../api/job-filter.ts";
 import { to } from "../api/links.ts";
 import { FailedDependency, WaitingJobs } from "../components/dependents.tsx";
 import { Name, readable, Status } from "../components/kit.tsx";
+import { describeExit, describeNodeWait } from "../format/run-facts.ts";
 import { fromNow } from "../format/times.ts";
 import { stateOf, workName } from "../format/words.ts";
 import { keyOf } from "./read-page.ts";
@@ -53,6 +54,7 @@ function Row(props: Props & { readonly job: JobRow; readonly now: number }) {
   const { namespace, id, work, group, status, createdAt, inputPreview } = job;
   // A Job that has succeeded keeps the message of its last failed attempt.
   const error = status === "succeeded" ? undefined : job.message && summarizeError(job.message);
+  const facts = [describeExit(job, hasQueue), describeNodeWait(job)].filter(Boolean).join(", ");
   const [event, at] = latestEvent(job, now) ?? [];
   return (
     <tr>
@@ -82,6 +84,7 @@ function Row(props: Props & { readonly job: JobRow; readonly now: number }) {
             {error}
           </code>
         )}
+        {facts && <p class="relation">{facts}</p>}
         {job.waiting && <p class="relation">{readable(job.waiting, now)}</p>}
         {job.parent !== filter.parent && job.parent && (
           <p class="relation">

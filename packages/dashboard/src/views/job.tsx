@@ -28,6 +28,7 @@ import { describeWait } from "../format/waits.ts";
 import { countOfDependents, stateOf, stateOfMany, workName } from "../format/words.ts";
 import { Attempts } from "../jobs/attempts.tsx";
 import { History } from "../jobs/history.tsx";
+import { NodeWait } from "../jobs/node-wait.tsx";
 import { Logs, Output } from "../jobs/output.tsx";
 import { keyOf } from "../jobs/read-page.ts";
 import { UnreadMessages, UnreadPill } from "../jobs/unread-messages.tsx";
@@ -147,14 +148,14 @@ function Details({ job, about }: Props) {
   const { logs = [], droppedLogs = 0, after = [], dependents } = job;
   // The step that creates children is complete long before they are.
   const steps = job.steps?.filter(({ kind }) => kind !== "children") ?? [];
-  const lastStarted = job.list.filter(({ startedAt }) => startedAt !== undefined).at(-1);
   return (
     <>
       <Facts job={job} about={about} />
       <div class="job-columns">
         <div>
           {wait && <Wait job={job} wait={wait} />}
-          {job.leaseExpiredAt && <LostWorker expiredAt={job.leaseExpiredAt} />}
+          {job.leaseExpiredAt && !job.lostNode && <LostWorker expiredAt={job.leaseExpiredAt} />}
+          <NodeWait job={job} />
           <UnreadMessages messages={job.unreadMessages} isFinished={!isUnfinished(job)} />
           {job.children && <Children job={job} counts={job.children} />}
           {progress !== undefined && (
@@ -164,7 +165,7 @@ function Details({ job, about }: Props) {
           )}
           <Attempts job={job} about={about} />
           {logs.length > 0 && <Logs logs={logs} droppedLogs={droppedLogs} />}
-          {about.parts.includes("output") && lastStarted && <Output of={lastStarted} />}
+          {about.parts.includes("output") && <Output attempts={job.list} />}
           <History why={job.why} waits={job.waits ?? []} hasEnded={!isUnfinished(job)} />
         </div>
         <div>

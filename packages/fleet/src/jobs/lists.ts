@@ -13,7 +13,7 @@ import {
 import type { Fleet } from "../model/fleet.ts";
 import { nameOf } from "../model/job-spec.ts";
 import { jobView } from "../model/job-views.ts";
-import { requireNode } from "../nodes/registry.ts";
+import { requireNode, silentNodes } from "../nodes/registry.ts";
 import { whyWaiting } from "../placement/unschedulable.ts";
 import { findJob } from "../resources/job-lookup.ts";
 import { requireNamespace } from "../resources/namespaces.ts";
@@ -75,7 +75,10 @@ export async function readTasks(
     if (task === undefined) return [];
     const isPending = task.actualStatus === "pending";
     const turn = isPending && waitsForTurn(record) ? turns.get(record.scheduleUid) : undefined;
-    const silence = isTerminalTask(task.actualStatus) ? undefined : silent.get(task.nodeId);
+    const isSilent = !isTerminalTask(task.actualStatus) && silent.has(task.nodeId ?? "");
+    const silence = isSilent
+      ? `its node ${task.nodeId} sends no heartbeat; see mesh status`
+      : undefined;
     const message = turn ?? task.message ?? (isPending ? why.get(record.work)?.why : silence);
     const output = tails.get(task.id);
     return {
@@ -156,13 +159,4 @@ export async function readNodeTasks(
     return { namespace: record.namespace, jobName: nameOf(record), attempt: tasks.length, task };
   });
   return { ...page, items };
-}
-
-/** For each node without a lease, what that means for a task on it. */
-async function silentNodes({ database }: Fleet): Promise<ReadonlyMap<unknown, string>> {
-  const text = `select name from ${database.table("nodes")} where not is_ready`;
-  const rows = await database.run(text, []);
-  return new Map(
-    rows.map(({ name }) => [name, `its node ${name} sends no heartbeat; see mesh status`]),
-  );
 }

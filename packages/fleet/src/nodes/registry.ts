@@ -69,7 +69,7 @@ export async function updateNode(
 }
 
 export async function readNodes(fleet: Fleet, nodes: readonly NodeRecord[]) {
-  const { database, scheduler, settings } = fleet;
+  const { database } = fleet;
   const names = nodes.map(({ name }) => name);
   const used = await usedByNode(fleet, names);
   const modules = await database.run(
@@ -90,7 +90,7 @@ export async function readNodes(fleet: Fleet, nodes: readonly NodeRecord[]) {
       zoneData: node.zoneData,
       ready: isWorking(node),
       ...(node.isCordoned ? { cordoned: true } : {}),
-      leaseExpiresAt: Math.min(seenAt, scheduler.now()) + settings.leaseSeconds * 1000,
+      leaseExpiresAt: leaseEndOf(fleet, seenAt),
       modules: modules.flatMap((row) => (row.node === name ? [row.module as string] : [])),
       generation: node.generation,
       ...aheadOf(node),
@@ -98,6 +98,17 @@ export async function readNodes(fleet: Fleet, nodes: readonly NodeRecord[]) {
       ...(offers === undefined ? {} : { offers }),
     };
   });
+}
+
+const leaseEndOf = ({ scheduler, settings }: Fleet, seenAt: number): number =>
+  Math.min(seenAt, scheduler.now()) + settings.leaseSeconds * 1000;
+
+/** The nodes without a lease, each with the instant at which it expired. */
+export async function silentNodes(fleet: Fleet): Promise<ReadonlyMap<string, number>> {
+  const { database } = fleet;
+  const text = `select name, seen_at from ${database.table("nodes")} where not is_ready`;
+  const rows = await database.run(text, []);
+  return new Map(rows.map((row) => [`${row.name}`, leaseEndOf(fleet, Number(row.seen_at))]));
 }
 
 function aheadOf(node: NodeRecord): Pick<NodeView, "ahead" | "differingModules"> {

@@ -11,7 +11,8 @@ import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, parseTaskId, taskIdOf } from "../model/job-ids.ts";
 import { jobView } from "../model/job-views.ts";
 import { secondAgentOf } from "../nodes/agents.ts";
-import { listNodes } from "../nodes/registry.ts";
+import { listNodes, silentNodes } from "../nodes/registry.ts";
+import { whyWaiting } from "../placement/unschedulable.ts";
 import { loadJobs, stateOf } from "../resources/job-lookup.ts";
 import { nodeAhead } from "./ahead.ts";
 import { blockedSchedules } from "./blocked.ts";
@@ -40,6 +41,8 @@ export const namingOf = (fleet: Fleet): Naming => ({
     readStored<{ input?: { image?: string } }>(record.spec, {})?.input?.image ?? "",
   attemptId: (record, taskId) => taskIdOf(record, jobIdOf(record), taskId),
   lastLine: (run) => readErrorLine(fleet, run),
+  lostNodes: () => silentNodes(fleet),
+  whyUnplaced: (works) => whyWaiting(fleet, works),
 });
 
 /** The line of an attempt's output that most likely says why it failed, without its secrets. */

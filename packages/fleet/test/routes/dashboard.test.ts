@@ -55,6 +55,67 @@ describe("the dashboard API of a control plane", () => {
     expect(again?.scheduledAt).toBe(Date.parse(failed.lastAt));
   });
 
+  /** Triggers a run. Returns a reader of its page, its row in Jobs and its row in History. */
+  async function triggerRun(bench: Bench, template: object) {
+    const jobTemplate = { image: IMAGE, backoffLimit: 0, ...template };
+    await bench.mesh.createCronJob("default", { ...minutely, schedule: "0 0 1 1 *", jobTemplate });
+    const { jobId } = await post(bench, "schedules/report/trigger");
+    await bench.settle();
+    return async (): Promise<readonly Record<string, unknown>[]> => {
+      // Any change empties the cache of the lists.
+      await post(bench, "resume-all");
+      return [
+        await ask(bench, `jobs/${jobId}`),
+        ...(await ask(bench, "queue/jobs")).items,
+        ...(await ask(bench, "schedules/report/history")).items,
+      ];
+    };
+  }
+
+  it("every view of a queued run has the reason that its task has", async () => {
+    const bench = await startBench();
+    await hostOf(bench).join();
+    const views = await triggerRun(bench, { resources: { cpu: "64" } });
+    const why = "1 node: 1 lacks cpu";
+    expect(await bench.mesh.tasks("default")).toMatchObject([{ message: why }]);
+    expect((await views()).map(({ unplaced }) => unplaced)).toEqual([why, why, why]);
+  });
+
+  it("every view of a failed run has its exit code", async () => {
+    const bench = await startBench();
+    const host = hostOf(bench);
+    await host.join();
+    const views = await triggerRun(bench, {});
+    const [task] = await host.tasks();
+    await host.report(task?.taskId ?? "", { status: "stopped", exitCode: 7 });
+    expect((await views()).map(({ exitCode }) => exitCode)).toEqual([7, 7, 7]);
+  });
+
+  it("every view of a run names its silent node, and no row makes up an exit code", async () => {
+    const bench = await startBench();
+    const host = hostOf(bench);
+    await host.join();
+    const views = await triggerRun(bench, { disconnectToleranceSeconds: 600 });
+    const [task] = await host.tasks();
+    await host.report(task?.taskId ?? "", { status: "running", containerId: "c" });
+    expect((await views()).filter(({ lostNode }) => lostNode)).toEqual([]);
+    await bench.advance(31 * SECOND);
+    const [{ leaseExpiresAt }] = await ask(bench, "nodes");
+    const lost = { lostNode: "a", leaseExpiredAt: new Date(leaseExpiresAt).toISOString() };
+    expect(await views()).toMatchObject([lost, lost, lost]);
+    const [{ uid }] = await ask(bench, "schedules");
+    const span = `from=${new Date(NOON - MINUTE).toJSON()}&to=${new Date(NOON + MINUTE).toJSON()}`;
+    expect((await ask(bench, `strips?uid=${uid}&${span}`))[uid]).toMatchObject([
+      { kind: "running", leaseExpiredAt: leaseExpiresAt },
+    ]);
+    await bench.advance(30 * MINUTE);
+    const [, ...rows] = await views();
+    expect(rows.map(({ status, exitCode, lostNode }) => [status, exitCode, lostNode])).toEqual([
+      ["failed", undefined, undefined],
+      ["failed", undefined, undefined],
+    ]);
+  });
+
   it("an unreachable node needs attention", async () => {
     const bench = await startBench();
     await hostOf(bench).join();

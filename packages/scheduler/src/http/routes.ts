@@ -97,12 +97,12 @@ export const ROUTES: readonly Route[] = [
   get(/^schedules\/([^/]+)$/, SCHEDULE, async ({ ready }, name, query) =>
     readSchedulePage(await ready(), scheduleOf(name, query)),
   ),
-  get(/^schedules\/([^/]+)\/history$/, HISTORY, async ({ ready }, name, query) => {
+  get(/^schedules\/([^/]+)\/history$/, HISTORY, async ({ ready, naming }, name, query) => {
     const runtime = await ready();
     const until = optionalInstantOf(query.until, "until", runtime.store.now());
     const page = { until, cursor: query.cursor, ...limitOf(query) };
     const { items, cursor } = await readHistory(runtime, scheduleOf(name, query), page);
-    return { items: await withHoldups(runtime.store, items), cursor };
+    return { items: await withHoldups(runtime.store, naming, items), cursor };
   }),
   get(/^schedules\/([^/]+)\/why$/, [...SCHEDULE, "at"], async ({ calls }, name, query) => ({
     why: await calls.why(name, query),
@@ -110,15 +110,15 @@ export const ROUTES: readonly Route[] = [
   get(/^runs$/, RUN_FILTER, async (parts, _, { only, ...query }) => {
     const kinds = only === undefined ? {} : { only: only.split(",") as Trouble[] };
     const rows = await explainedRuns(parts, { ...query, ...kinds, ...limitOf(query) });
-    return withHoldups((await parts.ready()).store, rows);
+    return withHoldups((await parts.ready()).store, parts.naming, rows);
   }),
   get(/^attention$/, [], async ({ ready, naming, attention = async () => [] }) => [
     ...(await attention()),
     ...(await attentionOf(await ready(), naming, findUnserved)),
   ]),
-  get(/^strips$/, ["uid", "from", "to", "steps"], async ({ ready }, _, query) => {
+  get(/^strips$/, ["uid", "from", "to", "steps"], async ({ ready, naming }, _, query) => {
     const runtime = await ready();
-    return stripsOf(runtime, ...stepsOf(query, runtime.store.now()));
+    return stripsOf(runtime, ...stepsOf(query, runtime.store.now()), naming);
   }),
   get(/^jobs$/, JOB_FILTER, async ({ ready, naming }, _, { only, since, ...query }) => {
     const namespace = query.namespace === undefined ? undefined : namespaceOf(query);

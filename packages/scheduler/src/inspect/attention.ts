@@ -5,7 +5,7 @@ import { RECHECK_MS } from "../jobs/blocked-runs.ts";
 import { groupBy, sumOf } from "../model/collections.ts";
 import { lastErrorOf, withoutKey } from "../model/error-pattern.ts";
 import { storedState } from "../model/job-state.ts";
-import { leaseExpiredAt } from "../model/phase.ts";
+import { isRemote, leaseExpiredAt, nodeOf } from "../model/phase.ts";
 import type { WaitingWork } from "../model/records.ts";
 import {
   byKeyText,
@@ -34,7 +34,7 @@ import {
 import { OVERDUE_REASON, overdueMarks, overdueOf } from "./overdue.ts";
 import { findRefusedJobs } from "./refused-jobs.ts";
 import { awaitedRunOf, findBacklogs, occurrencesOf } from "./schedule-page.ts";
-import { loadMissedSpecs, specOf, summaryOf, whyNotRun } from "./views.ts";
+import { loadMissedSpecs, ownExitCode, specOf, summaryOf, whyNotRun } from "./views.ts";
 import { asWoken } from "./woken.ts";
 
 // The dashboard's "Needs attention" list and timeline, which no method of a scheduler returns.
@@ -191,7 +191,8 @@ async function failureOf(
   const [first, last] = [failed[0], failed.at(-1)];
   const job = last && lastJobs.get(keyText(last.job));
   if (first === undefined || last === undefined || job === undefined) return undefined;
-  const { attempts, explanation, silentTaskId, exitCode, reason, endedAt } = summaryOf(job);
+  const summary = summaryOf(job);
+  const { attempts, explanation, silentTaskId, endedAt } = summary;
   const printed = silentTaskId && (await naming.lastLine?.(naming.attemptId(job, silentTaskId)));
   const dependents = dependentsOf(jobsOf(group));
   return {
@@ -211,7 +212,7 @@ async function failureOf(
     jobId: last.job.id,
     jobIds: failed.slice(-MAX_LISTED_RUNS).map(({ job }) => job.id),
     attempts,
-    exitCode: reason === undefined ? exitCode : undefined,
+    exitCode: ownExitCode(summary),
     message: [explanation, printed].filter(Boolean).join(": "),
     ...(dependents && {
       dependents: { ...dependents, countIsExact: dependents.countIsExact && isComplete },
@@ -302,8 +303,9 @@ export const stripsOf = (
   runtime: Runtime,
   uids: readonly string[],
   steps: Steps,
+  naming: Naming = PLAIN,
 ): Promise<Strips> =>
-  cached(runtime, JSON.stringify([uids, steps]), () => findStrips(runtime, uids, steps));
+  cached(runtime, JSON.stringify([uids, steps]), () => findStrips(runtime, uids, steps, naming));
 
 /** How many schedules are counted at a time: others get their turn in between. */
 const COUNT_BATCH = 4;
@@ -312,6 +314,7 @@ async function findStrips(
   runtime: Runtime,
   uids: readonly string[],
   steps: Steps,
+  naming: Naming,
 ): Promise<Strips> {
   const { store } = runtime;
   const counts = new Map<string, RunCount[]>(uids.map((uid) => [uid, []]));
@@ -332,6 +335,7 @@ async function findStrips(
   );
   const jobs = keys.length === 0 ? [] : await store.loadJobs(keys);
   const known = byKeyText(await asWoken(store, jobs));
+  const lostNodes = jobs.some(isRemote) ? await naming.lostNodes?.() : undefined;
   const wanted = new Set(keys.map(keyText));
   const specs = await loadMissedSpecs(runtime, [...counts.values()].flat());
   const markOf = ({ namespace, jobId, count, ...mark }: RunCount): Mark => {
@@ -362,7 +366,7 @@ async function findStrips(
       restartedAt: count > 1 ? undefined : summary?.restartedAt,
       ...(jobId === undefined || count > 1 || isDeleted ? {} : { jobId }),
       waitingSince: job && waitingSince(job, store.now()),
-      leaseExpiredAt: job && leaseExpiredAt(job, store.now()),
+      leaseExpiredAt: job && (leaseExpiredAt(job, store.now()) ?? lostNodes?.get(nodeOf(job))),
     };
   };
   const overdue = await overdueMarks(runtime, uids, steps);

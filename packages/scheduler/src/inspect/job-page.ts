@@ -6,7 +6,7 @@ import { readAttempts } from "../jobs/attempts.ts";
 import { unknownJob } from "../model/errors.ts";
 import { factsOf, parentOf, readJob, type WorkSpec, type WorkState } from "../model/job-state.ts";
 import { explainCause } from "../model/losses.ts";
-import { dueAtOf, isDue, leaseExpiredAt } from "../model/phase.ts";
+import { dueAtOf, isDue, isRemote, leaseExpiredAt, nodeOf } from "../model/phase.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import { scheduleLabel } from "../model/schedule.ts";
 import { decodeOutcome } from "../model/values.ts";
@@ -21,7 +21,7 @@ import type { Runtime } from "../runtime/context.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { readRelations } from "./dependents.ts";
 import { callsOf, waitRowsOf } from "./step-entries.ts";
-import { reportsOf, summaryOf } from "./views.ts";
+import { ownExitCode, reportsOf, summaryOf } from "./views.ts";
 import { unreadView } from "./wait-views.ts";
 import { explainJobWait, explainTurn, scheduleOfJob } from "./why-job.ts";
 import { whyFacts } from "./why-schedule.ts";
@@ -37,11 +37,17 @@ export interface Naming {
   readonly attemptId: (record: JobRecord, taskId: string) => string;
   /** The last line that an attempt has printed, where that is kept. */
   readonly lastLine?: ((attemptId: string) => Promise<string | undefined>) | undefined;
+  /** The nodes that send no heartbeat, each with the end of its lease. */
+  readonly lostNodes?: (() => Promise<ReadonlyMap<string, Instant>>) | undefined;
+  /** Why no node takes these kinds of work. One that a node could take is left out. */
+  readonly whyUnplaced?:
+    | ((works: readonly string[]) => Promise<ReadonlyMap<string, { readonly why: string }>>)
+    | undefined;
 }
 
 export const PLAIN: Naming = { workOf: ({ work }) => work, attemptId: (_, taskId) => taskId };
 
-type Holdup = Pick<JobRow, "waitingSince" | "leaseExpiredAt">;
+type Holdup = Pick<JobRow, "waitingSince" | "leaseExpiredAt" | "lostNode" | "unplaced">;
 
 export const isoText = (at: Instant): At => new Date(at).toISOString();
 const isoIfKnown = (at: Instant | undefined) => (at === undefined ? undefined : isoText(at));
@@ -49,7 +55,8 @@ const isoIfKnown = (at: Instant | undefined) => (at === undefined ? undefined : 
 export function jobRow(record: JobRecord, naming: Naming, now: Instant): JobRow {
   const { namespace, id, createdAt } = record;
   const { scheduledAt, startAt } = factsOf(record);
-  const { attempts = 0, explanation, firstStartedAt, endedAt } = summaryOf(record);
+  const summary = summaryOf(record);
+  const { attempts = 0, explanation, firstStartedAt, endedAt } = summary;
   const { group, priority } = JSON.parse(record.spec) as WorkSpec;
   const waits = waitsOf(record, now);
   return {
@@ -65,6 +72,7 @@ export function jobRow(record: JobRecord, naming: Naming, now: Instant): JobRow 
     startAt: isoIfKnown(startAt),
     occurrenceAt: isoIfKnown(scheduledAt),
     message: explanation || undefined,
+    exitCode: ownExitCode(summary),
     group,
     priority,
     dueAt: waits.length > 0 ? undefined : isoIfKnown(dueAtOf(record)),
@@ -81,6 +89,22 @@ const holdupOf = (job: JobRecord, now: Instant): Holdup => ({
   leaseExpiredAt: isoIfKnown(leaseExpiredAt(job, now)),
 });
 
+/** Reads what a fleet's nodes have to do with these Jobs, and returns those fields for each. */
+export async function readNodeHoldups(
+  { lostNodes, whyUnplaced }: Naming,
+  jobs: readonly JobRecord[],
+  now: Instant,
+): Promise<(job: JobRecord) => Holdup> {
+  const works = new Set(jobs.filter((job) => isDue(job, now)).map(({ work }) => work));
+  const reasons = await whyUnplaced?.([...works]);
+  const lost = jobs.some(isRemote) ? await lostNodes?.() : undefined;
+  return (job) => {
+    const lostAt = lost?.get(nodeOf(job));
+    if (lostAt !== undefined) return { lostNode: job.worker, leaseExpiredAt: isoText(lostAt) };
+    return isDue(job, now) ? { unplaced: reasons?.get(job.work)?.why } : {};
+  };
+}
+
 /** Everything about one Job, or nothing where its record is gone. */
 export async function jobPage(
   runtime: Runtime,
@@ -89,7 +113,8 @@ export async function jobPage(
 ): Promise<JobPage | undefined> {
   const [record] = await runtime.store.loadJobs([key]);
   if (record === undefined) return undefined;
-  const page = await pageOfJob(runtime, naming, record);
+  const nodeHoldupOf = await readNodeHoldups(naming, [record], runtime.store.now());
+  const page = { ...(await pageOfJob(runtime, naming, record)), ...nodeHoldupOf(record) };
   const turn = await explainTurn(runtime.store, record);
   return turn === undefined ? page : { ...page, why: [...page.why, `${turn.message}.`] };
 }
@@ -154,9 +179,10 @@ async function countChildren(
     : undefined;
 }
 
-/** Adds the fields of `holdupOf` to the unfinished runs, whose Jobs one statement reads. */
+/** Adds the fields of `Holdup` to the unfinished runs, whose Jobs one statement reads. */
 export async function withHoldups<Run extends Pick<RunRow, "namespace" | "jobId" | "status">>(
   store: InternalStore,
+  naming: Naming,
   runs: readonly Run[],
 ): Promise<readonly (Run & Holdup)[]> {
   const keyOf = ({ namespace, jobId = "" }: Run): JobKey => ({ namespace, id: jobId });
@@ -164,9 +190,10 @@ export async function withHoldups<Run extends Pick<RunRow, "namespace" | "jobId"
   const keys = runs.filter(isUnfinished).map(keyOf);
   if (keys.length === 0) return runs;
   const jobs = byKeyText(await asWoken(store, await store.loadJobs(keys)));
+  const nodeHoldupOf = await readNodeHoldups(naming, [...jobs.values()], store.now());
   return runs.map((run) => {
     const job = isUnfinished(run) ? jobs.get(keyText(keyOf(run))) : undefined;
-    return job ? { ...run, ...holdupOf(job, store.now()) } : run;
+    return job ? { ...run, ...holdupOf(job, store.now()), ...nodeHoldupOf(job) } : run;
   });
 }
 

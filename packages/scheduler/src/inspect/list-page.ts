@@ -16,7 +16,7 @@ import {
   type ResolvedFilter,
   selectionOf,
 } from "./filter.ts";
-import { isoText, jobRow, type Naming, PLAIN } from "./job-page.ts";
+import { isoText, jobRow, type Naming, PLAIN, readNodeHoldups } from "./job-page.ts";
 import { countJobs, findJobs, NO_JOBS, sumCounts } from "./list.ts";
 import { knownRecords, resolveFilter } from "./queue-names.ts";
 import { asWoken } from "./woken.ts";
@@ -41,10 +41,12 @@ export async function readJobList(
   const others = records.filter((job) => !byId.some((one) => keyText(one) === keyText(job)));
   const shown = [...(query.cursor === undefined ? byId : []), ...others];
   const relationsOf = await readRelations(runtime.store, naming === PLAIN ? shown : []);
+  const nodeHoldupOf = await readNodeHoldups(naming, shown, runtime.store.now());
   const items = (await asWoken(runtime.store, shown)).map((stored) => {
     const record = runtime.redactor?.job(stored) ?? stored;
     return {
       ...jobRow(record, naming, runtime.store.now()),
+      ...nodeHoldupOf(record),
       ...relationsOf(record),
       inputPreview: naming === PLAIN ? previewOf(record, query.search) : undefined,
     };

@@ -21,7 +21,7 @@ import type { InternalStore } from "../stores/store.ts";
 import { namespaceOf } from "../validation/input.ts";
 import type { JobsFilter, PageStart, ResolvedFilter, Selection } from "./filter.ts";
 import { formatPageStart, parseCursor, parsePageStart, selectionOf } from "./filter.ts";
-import { jobRow, type Naming } from "./job-page.ts";
+import { jobRow, type Naming, readNodeHoldups } from "./job-page.ts";
 import { scanMasked } from "./masked-search.ts";
 import { resolveFilter } from "./queue-names.ts";
 import { type JobDetails, type JobReports, jobDetails } from "./views.ts";
@@ -307,8 +307,9 @@ export async function jobRows(
     filter.only === undefined ? store.listJobs({ ...filter, only: "active" }) : [],
     store.listJobs(filter),
   ]);
-  const all = byKeyText([...active, ...newest]);
-  return [...all.values()].map((job) => jobRow(job, naming, store.now()));
+  const all = [...byKeyText([...active, ...newest]).values()];
+  const nodeHoldupOf = await readNodeHoldups(naming, all, store.now());
+  return all.map((job) => ({ ...jobRow(job, naming, store.now()), ...nodeHoldupOf(job) }));
 }
 
 /** A Job that a newer release wrote must not hide the rest of its page. */

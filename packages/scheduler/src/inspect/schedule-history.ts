@@ -20,7 +20,15 @@ import type { InternalStore } from "../stores/store.ts";
 import { cached } from "./cache.ts";
 import { isoText, linksTo } from "./job-page.ts";
 import { findSchedule, occurrencesOf, unlessInvalid } from "./schedule-page.ts";
-import { type RunView, readableState, reasonText, runView, summaryOf, whyNotRun } from "./views.ts";
+import {
+  ownExitCode,
+  type RunView,
+  readableState,
+  reasonText,
+  runView,
+  summaryOf,
+  whyNotRun,
+} from "./views.ts";
 
 // A page of a schedule's ledger. A row without a run is a gap: it gets the runs that caused it,
 // and says how much of it has been backfilled, and how much can be.
@@ -65,10 +73,12 @@ export async function readHistory(
     const { row, job } = run;
     const why = isGap(row) ? whyNotRun(run, state?.spec) : reasonText(row.reason, undefined);
     const linked = causes[i]?.map((cause) => ({ namespace, ...cause, ...links.get(cause.id) }));
-    const restartedAt = job && summaryOf(job).restartedAt;
+    const summary = job && summaryOf(job);
+    const restartedAt = summary?.restartedAt;
     return {
       ...runView(run),
       restartedAt: restartedAt === undefined ? undefined : isoText(restartedAt),
+      ...(summary && { exitCode: ownExitCode(summary) }),
       why: why + duringPause(row, pause),
       isDeleted: (row.jobId !== undefined && job === undefined) || undefined,
       causes: linked?.length ? linked : undefined,

@@ -289,6 +289,10 @@ function restartOf({ job, tasks }: WorkState): Instant | undefined {
   return index < 0 ? startedAt : (firstStartsOf(tasks.slice(index))[0] ?? job.completedAt);
 }
 
+/** The exit code, unless the failure has another cause: the stored code is then a placeholder. */
+export const ownExitCode = ({ exitCode, reason }: Summary): number | undefined =>
+  reason === undefined ? exitCode : undefined;
+
 /** Why a Job ended. After a single attempt, an exhausted retry limit is not worth stating. */
 function whyEnded(state: WorkState, ended: WorkState["tasks"]): string {
   const { reason } = state.job;

@@ -37,6 +37,8 @@ export const isActive = (job: JobRecord): boolean => job.dueAt !== undefined;
 /** On a local or a remote worker. */
 export const isClaimed = (job: JobRecord): boolean => isActive(job) && !isQueued(job);
 export const isRemote = (job: JobRecord): boolean => isClaimed(job) && !isLeased(job);
+/** The remote worker that has the Job, or an empty string. */
+export const nodeOf = (job: JobRecord): string => (isRemote(job) ? (job.worker ?? "") : "");
 
 /** Whether a worker has prefetched the Job, which may have run although it is stored as queued. */
 export const isReserved = ({ reservedUntil = -Infinity }: JobRecord, now: Instant): boolean =>
