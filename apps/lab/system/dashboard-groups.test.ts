@@ -140,7 +140,11 @@ inChromium("the groups and workers in the dashboard", () => {
     );
     await link(page.getByRole("navigation", { name: "Breadcrumb" }), "Workers").click();
     await link(page, "mail").hover();
-    const other = createScheduler({ store: sqliteStore(file), work: { report() {} } });
+    const other = createScheduler({
+      store: sqliteStore(file),
+      work: { report() {} },
+      onEvent() {},
+    });
     onTestFinished(() => other.stop());
     await other.start();
     await waitForText(page, "2 workers");

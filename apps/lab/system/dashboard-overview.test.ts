@@ -128,6 +128,7 @@ inChromium("the dashboard of a queue", () => {
         await incident.scheduler.enqueue({
           work: "sync-crm",
           group: "idle & new",
+          input: {},
           delaySeconds: 3600,
         });
         await doAction(page, "Pause a group", { "Group name": "idle & new" });
@@ -323,6 +324,10 @@ inChromium("the dashboard of a queue", () => {
     onTestFinished(() => page.context().close());
     expect(await rowOf(page, "mail").textContent()).toMatch(/0 of 10 in use.*(now|ago)$/);
     await service.scheduler.stop({ drainSeconds: 0 });
+    // A stopped scheduler refuses the live stream, without which no view shows an empty state.
+    await page.route("**/api/live", (route) =>
+      route.fulfill({ contentType: "text/event-stream", body: "data: change\n\n" }),
+    );
     await page.reload();
     await waitForText(page, "No worker is running.");
   });
