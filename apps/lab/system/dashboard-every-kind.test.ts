@@ -93,7 +93,7 @@ inChromium("a store with every kind of Job", () => {
     await waitForText(page, "1 blocked by a failed Job (among blocked Jobs)");
     await open("#/overview?work=unhandled");
     await link(page, "0 workers").click();
-    await waitForText(page, "No worker is running.");
+    await waitForText(page, "No running worker has the handler unhandled.");
   });
 
   it.each([

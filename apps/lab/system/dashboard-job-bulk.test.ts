@@ -74,7 +74,11 @@ inChromium("bulk actions of the dashboard", () => {
     const { page, scheduler, counts } = await open(ACME);
     await button(page, "Cancel all matching").click();
     await waitForText(page, "Found 2,400 queued or waiting Jobs");
-    expect(await page.locator("dialog dd").allTextContents()).toEqual(["sync-crm", "acme"]);
+    expect(await page.locator("dialog dd").allTextContents()).toEqual([
+      "sync-crm",
+      "acme",
+      expect.stringMatching(/^sync-\d+, .* and 2,390 more$/),
+    ]);
     await scheduler.enqueue({ work: "sync-crm", id: "late", group: "acme", input: {} });
     await button(page, "Cancel 2,400 Jobs").click();
     await waitForText(page, "2,400 Jobs cancelled.");
@@ -100,7 +104,11 @@ inChromium("bulk actions of the dashboard", () => {
     await link(page, "Queued or waiting").waitFor();
     await button(page, "Cancel all matching").click();
     await waitForText(page, "They will not run. Jobs that depend on them are cancelled too.");
-    expect(await page.locator("dialog dd").allTextContents()).toEqual(["Delayed", "sync-crm"]);
+    expect(await page.locator("dialog dd").allTextContents()).toEqual([
+      "Delayed",
+      "sync-crm",
+      "later-2, later-1",
+    ]);
     await button(page, "Cancel 2 Jobs").click();
     await waitForText(page, "2 Jobs cancelled.");
     expect(await counts("sync-crm")).toMatchObject({ pending: 2_400, cancelled: 2 });

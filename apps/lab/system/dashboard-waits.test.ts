@@ -52,7 +52,7 @@ inChromium("Jobs that wait", () => {
     await untilItWaits(await scheduler.trigger("yearly"), "paid");
     await untilItWaits("approval", "sign-off");
     await untilItWaits("import", "1 of 2 children");
-    await untilItWaits("trial", "snoozed");
+    await untilItWaits("trial", "remind");
     await vi.waitUntil(async () => (await scheduler.job("order"))?.status === "succeeded", POLL);
   });
   afterAll(() => service?.stop());
