@@ -139,7 +139,7 @@ function bundledPackages({ folder, manifest }: Workspace): readonly string[] {
 }
 
 function licenseOf(folder: string): string {
-  const files = readdirSync(folder).filter((name) => /^LICEN[CS]E(\.\w+)?$/.test(name));
+  const files = readdirSync(folder).filter((name) => /^LICEN[CS]E(\.\w+)?$/i.test(name));
   if (files.length === 0) throw new Error(`${folder} is bundled, but has no LICENSE file`);
   const texts = files.sort().map((name) => readFileSync(join(folder, name), "utf8"));
   const title = withSlashes(folder).replace(/.*\/(node_modules|licenses)\//, "");
