@@ -324,6 +324,7 @@ inChromium("the dashboard of a queue", () => {
     onTestFinished(() => page.context().close());
     expect(await rowOf(page, "mail").textContent()).toMatch(/0 of 10 in use.*(now|ago)$/);
     await service.scheduler.stop({ drainSeconds: 0 });
+    await waitForText(page, "the scheduler has stopped: start it for live updates");
     // A stopped scheduler refuses the live stream, without which no view shows an empty state.
     await page.route("**/api/live", (route) =>
       route.fulfill({ contentType: "text/event-stream", body: "data: change\n\n" }),

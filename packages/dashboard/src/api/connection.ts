@@ -13,12 +13,14 @@ export class RequestError extends Error {
   }
 }
 
-export const NOT_RESPONDING = "The server is not responding.";
+const NOT_RESPONDING = "The server is not responding.";
 
 export interface Link {
   /** `signedOut`: the server refuses access. `away`: it has been unreachable since `since`. */
   readonly state: "opening" | "live" | "away" | "signedOut";
   readonly since: number;
+  /** Why the link is `away`. */
+  readonly problem?: string | undefined;
   /** The server does not take the token that it was sent. */
   readonly isRefused: boolean;
   /** Where to sign in, if the server names an address instead of taking a token. */
@@ -144,6 +146,7 @@ export async function follow(): Promise<never> {
     endStream = () => gone.abort();
     let late = setTimeout(() => gone.abort(), SILENT_MS);
     let hasExpired = false;
+    let problem = NOT_RESPONDING;
     try {
       const { body, headers } = await request("live", { signal: gone.signal });
       const reader = (body as ReadableStream<Uint8Array>).getReader();
@@ -157,11 +160,11 @@ export async function follow(): Promise<never> {
       }
       // A healthy server ends each stream after a few seconds. A proxy's login page is no stream.
       hasExpired = tries === 0 && /^text\/event-stream/.test(headers.get("content-type") ?? "");
-    } catch {
-      // What is wrong is the link's state.
+    } catch (error) {
+      if (error instanceof RequestError) problem = error.message;
     }
     clearTimeout(late);
-    if (!hasExpired && link.state !== "signedOut") change({ state: "away" });
+    if (!hasExpired && link.state !== "signedOut") change({ state: "away", problem });
     await pause(Math.min(10_000, 500 * 2 ** tries));
   }
 }

@@ -1,5 +1,5 @@
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { get, NOT_RESPONDING, type RequestError, useLink } from "./connection.ts";
+import { get, type RequestError, useLink } from "./connection.ts";
 
 // The data that the open view shows, and whether all of it is up to date. A view handles no error
 // itself: `useFreshness` reports that of any of its requests.
@@ -90,7 +90,7 @@ function freshnessOfAll(): Freshness {
 
 /** How up to date the open view is. */
 export function useFreshness(): Freshness {
-  const { state, since } = useLink();
+  const { state, since, problem } = useLink();
   const [all, set] = useState(freshnessOfAll);
   useEffect(() => {
     const watcher = (): void => set((before) => unlessEqual(before, freshnessOfAll()));
@@ -99,7 +99,7 @@ export function useFreshness(): Freshness {
     return () => void watchers.delete(watcher);
   }, []);
   if (state !== "away") return all;
-  return { ...all, failure: all.failure ?? NOT_RESPONDING, asOf: all.asOf ?? since };
+  return { ...all, failure: all.failure ?? problem, asOf: all.asOf ?? since };
 }
 
 const unlessEqual = <T>(before: T, next: T): T =>

@@ -12,13 +12,13 @@ import { useData } from "../api/data.ts";
 import { retry, runAgain } from "../api/job-actions.ts";
 import { withQuery } from "../api/job-filter.ts";
 import { to } from "../api/links.ts";
+import type { Router } from "../api/route.ts";
 import { backfill } from "../api/schedule-actions.ts";
 import { idOf } from "../api/schedule-names.ts";
 import { describeExit, describeNodeWait } from "../format/run-facts.ts";
 import { describedZone, needsSeconds } from "../format/schedule-timing.ts";
 import { inOtherZone, lateness, localInput, MINUTE, occurrenceTime } from "../format/times.ts";
 import { countOfOccurrences, stateOf } from "../format/words.ts";
-import type { Router } from "../views/route.ts";
 import { ActionButton, Empty, Loading, Status } from "./kit.tsx";
 import { useSteadyRows } from "./steady.ts";
 

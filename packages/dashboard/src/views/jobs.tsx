@@ -11,6 +11,7 @@ import {
   withQuery,
 } from "../api/job-filter.ts";
 import { to } from "../api/links.ts";
+import type { Router } from "../api/route.ts";
 import { FailureGroups } from "../components/failure-groups.tsx";
 import { ActionButton, Empty, Loading, Time } from "../components/kit.tsx";
 import { RetryGroups } from "../components/retry-groups.tsx";
@@ -33,7 +34,6 @@ import {
   useSelection,
 } from "../jobs/selection.tsx";
 import { JobTable } from "../jobs/table.tsx";
-import type { Router } from "./route.ts";
 
 export function JobsView(
   props: Pick<Router, "params" | "pushParams" | "replaceParams"> & {

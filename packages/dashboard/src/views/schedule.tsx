@@ -5,6 +5,7 @@ import { useNow } from "../api/connection.ts";
 import { useData } from "../api/data.ts";
 import { withQuery } from "../api/job-filter.ts";
 import { segmentOf, to } from "../api/links.ts";
+import type { Router } from "../api/route.ts";
 import { remove, resume, runNow, suspend } from "../api/schedule-actions.ts";
 import { idOf, nameOf } from "../api/schedule-names.ts";
 import {
@@ -39,7 +40,6 @@ import {
   spanText,
 } from "../format/times.ts";
 import { countOfOccurrences, stateOf } from "../format/words.ts";
-import type { Router } from "./route.ts";
 
 // Can I trust this schedule?
 

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseRoute } from "../../src/views/route.ts";
+import { parseRoute } from "../../src/api/route.ts";
 
 it.each([
   ["", "", "", {}],

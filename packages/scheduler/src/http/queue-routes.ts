@@ -19,7 +19,6 @@ import {
   readJobList,
   readTotals,
 } from "../inspect/list-page.ts";
-import { findNearestGroup } from "../inspect/nearest-group.ts";
 import { type BulkFilter, type BulkVerb, bulkStep } from "../manage/bulk.ts";
 import { readRefusals } from "../manage/refusals.ts";
 import { typeError } from "../model/errors.ts";
@@ -27,6 +26,7 @@ import type { JobHandlers } from "../model/handler-context.ts";
 import { RANGES } from "../model/tally.ts";
 import { readSeries } from "../monitor/activity.ts";
 import { formatPrometheus, readGauges } from "../monitor/gauges.ts";
+import { findNearestGroup } from "../monitor/nearest-group.ts";
 import { readOverview } from "../monitor/overview.ts";
 import { readRetryGroups } from "../monitor/retries.ts";
 import type { Runtime } from "../runtime/context.ts";

@@ -1,10 +1,10 @@
-import { rewriteJobs } from "../../src/manage/rewrite.ts";
-import { promotion } from "../../src/model/writes.ts";
 // Takes Jobs in one exchange, as another worker would. The test plays that worker, or lets it die.
 
+import { rewriteJobs } from "../../src/manage/rewrite.ts";
 import type { JobRecord } from "../../src/model/records.ts";
+import { promotion } from "../../src/model/writes.ts";
 import type { ReservedJob } from "../../src/stores/exchange.ts";
-import { internalOf, type Store } from "../../src/stores/store.ts";
+import { type InternalStore, internalOf, type Store } from "../../src/stores/store.ts";
 
 export interface Claim {
   /** Handlers that are queues of their own. */
