@@ -17,7 +17,7 @@ export function packageBuild(entry: string[]): Options {
     // Declarations are most of a build's time, and nobody needs them to start something.
     ...(process.env.MESH_BUILD !== "run" && { onSuccess: () => buildDeclarations(entry) }),
     clean: true,
-    target: "es2022",
+    target: "es2024",
     platform: "neutral",
     splitting: true,
     noExternal: INTERNAL_ENTRIES,
@@ -33,7 +33,7 @@ export function appBuild(entry: string[]): Options {
     format: ["esm"],
     dts: false,
     clean: true,
-    target: "node20",
+    target: "node26",
     platform: "node",
     splitting: true,
     noExternal: INTERNAL_ENTRIES,

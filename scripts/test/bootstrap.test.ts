@@ -16,13 +16,13 @@ const installed = (changes: Record<string, unknown> = {}) => {
 
 describe("the version of Node.js", () => {
   it.each([
-    ["v20.19.0", undefined],
-    ["v20.20.2", undefined],
-    ["v24.0.0", undefined],
-    ["v20.18.9", "Mesh needs Node.js >=20.19; this is v20.18.9."],
-    ["v18.20.0", "Mesh needs Node.js >=20.19; this is v18.20.0."],
-  ])("%s against 20.19: %s", (version, problem) => {
-    expect(nodeProblem(version, ">=20.19")).toBe(problem);
+    ["v26.0.0", ">=26", undefined],
+    ["v26.15.1", ">=26", undefined],
+    ["v27.0.0", ">=26.2", undefined],
+    ["v24.20.0", ">=26", "Mesh needs Node.js >=26; this is v24.20.0."],
+    ["v26.1.9", ">=26.2", "Mesh needs Node.js >=26.2; this is v26.1.9."],
+  ])("%s against %s: %s", (version, range, problem) => {
+    expect(nodeProblem(version, range)).toBe(problem);
   });
 });
 

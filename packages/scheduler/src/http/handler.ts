@@ -273,7 +273,8 @@ export function toExpress(
       const headers = Object.fromEntries(response.headers);
       // HTTP/2 forbids this header.
       if (incoming.httpVersionMajor === 2) delete headers.connection;
-      outgoing.writeHead(response.status, headers);
+      // Both kinds of response take these arguments, but the compiler cannot unite their overloads.
+      (outgoing as ServerResponse).writeHead(response.status, headers);
       if (response.body === null) return void outgoing.end();
       const body = Readable.fromWeb(response.body as Parameters<typeof Readable.fromWeb>[0]);
       outgoing.on("close", () => body.destroy());
