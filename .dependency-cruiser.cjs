@@ -77,7 +77,7 @@ const layers = {
     "worker schedules",
     "handlers",
     "handlers/calls",
-    "handlers/attempt",
+    "handlers/execution",
     "jobs",
     "runtime",
     "stores/postgres stores/sqlite stores/memory",

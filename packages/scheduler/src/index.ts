@@ -23,8 +23,8 @@ export type { BackfillQuery, RunsQuery, ScheduleCalls } from "./api/schedules.ts
 export type { MessageCalls, SendOptions, Sent } from "./api/send.ts";
 export type { SyncCalls, Synced, SyncOptions } from "./api/sync.ts";
 export type { FinishedJob, WaitCalls, WaitOptions } from "./api/wait-for.ts";
-export { RateLimitError } from "./handlers/attempt/rate-limit.ts";
-export { RetryAfterError } from "./handlers/attempt/retry-after.ts";
+export { RateLimitError } from "./handlers/execution/rate-limit.ts";
+export { RetryAfterError } from "./handlers/execution/retry-after.ts";
 export { toExpress } from "./http/handler.ts";
 export type { Authorize, Permission } from "./http/routes.ts";
 export type { JobsFilter } from "./inspect/filter.ts";

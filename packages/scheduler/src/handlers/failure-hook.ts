@@ -10,7 +10,7 @@ import type {
 } from "../model/handler-context.ts";
 import { factsOf } from "../model/job-state.ts";
 import { errorFrom } from "../model/stored-error.ts";
-import { recordOf } from "./context.ts";
+import { executionOf } from "./context.ts";
 import { hookEnqueueCalls } from "./hook-enqueue.ts";
 
 /**
@@ -28,7 +28,7 @@ export function withFailureHooks(work: WorkByName): readonly (readonly [string, 
 function hookHandler(work: string, definition: WorkDefinition): AnyHandler {
   return (context: HandlerContext): unknown => {
     const { input, namespace, signal, idempotencyKey } = context;
-    const report = factsOf(recordOf(context)).failure;
+    const report = factsOf(executionOf(context).record).failure;
     if (report === undefined) {
       throw new PermanentError(`${hookNameOf(work)} cannot be enqueued: enqueue ${work} instead`);
     }

@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import { isPlainMap } from "@mesh/input";
 import type { EnqueuedJob, JobView } from "../model/enqueued-job.ts";
 import type { EnqueueOptions, HandlerContext } from "../model/handler-context.ts";
-import { runtimeOf } from "./context.ts";
+import { executionOf } from "./context.ts";
 
 type EnqueueCalls = Pick<HandlerContext, "enqueue" | "enqueueMany">;
 
@@ -25,7 +25,7 @@ export function hookEnqueueCalls(context: HandlerContext): EnqueueCalls {
   const counts = new Map<string, number>();
   const identify = (job: EnqueuedJob, options: EnqueueOptions | undefined): Identified => {
     if (!isPlainMap(job)) return { job, key: "" };
-    const work = runtimeOf(context).definitions?.nameOf(job.work);
+    const work = executionOf(context).runtime.definitions?.nameOf(job.work);
     const target = JSON.stringify([options?.namespace ?? context.namespace, work]);
     if (job.id !== undefined) return { job, key: `${target}:${job.id}` };
     const position = (counts.get(target) ?? 0) + 1;

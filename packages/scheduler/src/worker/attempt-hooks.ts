@@ -13,7 +13,7 @@ import { parseStoredValue } from "../model/values.ts";
 import { advanceJob } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { attemptResultOf } from "./report.ts";
-import type { Running } from "./state.ts";
+import type { ActiveExecution } from "./state.ts";
 
 // Calls the hooks `onError` and `onSucceeded` in the worker that ran the attempt. Each call returns
 // undefined if there is no hook to call, and otherwise a promise that never rejects.
@@ -21,16 +21,16 @@ import type { Running } from "./state.ts";
 /** Calls `onError` if storing this ending will fail the attempt. */
 export function callOnError(
   runtime: Runtime,
-  attempt: Pick<Running, "record" | "abortReason" | "isInterrupted">,
+  execution: ActiveExecution,
   ending: AttemptEnding,
 ): Promise<void> | undefined {
-  const { record, abortReason, isInterrupted } = attempt;
+  const { record, abortReason, abortCauses } = execution;
   if (ending.status === "stopped" && abortReason === undefined) return undefined;
   const definition = runtime.definitions?.definitionOf(record.work);
   if (definition?.onError === undefined) return undefined;
   return guarded(runtime, record, "onError", async () => {
     const stored = recordAfter(runtime, record, ending);
-    const result = attemptResultOf({ ending, stored, abortReason, isInterrupted });
+    const result = attemptResultOf({ ending, stored, abortReason, abortCauses });
     if (result.outcome !== "failed") return;
     const willRetry = startWindowMs(readJob(stored)) > 0;
     // Read the Job again: it may have been cancelled, or the handler's `complete` may have been
@@ -60,7 +60,7 @@ export function recordAfter(runtime: Runtime, record: JobRecord, ending: Attempt
 /** Calls `onSucceeded` if the attempt was stored as a success. */
 export function callOnSucceeded(
   runtime: Runtime,
-  { record, stored }: Pick<Running, "record" | "stored">,
+  { record, stored }: ActiveExecution,
 ): Promise<void> | undefined {
   if (stored?.status !== "succeeded") return undefined;
   const definition = runtime.definitions?.definitionOf(record.work);

@@ -1,7 +1,7 @@
 import { followAllNotices } from "../jobs/resolver.ts";
 import type { AttemptEnding } from "../jobs/transitions.ts";
 import { isChild, storedState } from "../model/job-state.ts";
-import type { Running, WorkerState } from "./state.ts";
+import type { ActiveExecution, WorkerState } from "./state.ts";
 
 // The end of a child can wake its parent, and the end of a parent cancels its children. Both happen
 // in the background, while a worker claims on. A worker with one slot does them before its next
@@ -13,7 +13,7 @@ import type { Running, WorkerState } from "./state.ts";
  */
 export function needsCatchUp(
   { concurrency, prefetch, isStopped }: WorkerState,
-  { record }: Running,
+  { record }: ActiveExecution,
   { status, snooze }: AttemptEnding,
 ): boolean {
   if (concurrency > 1 || isStopped) return false;

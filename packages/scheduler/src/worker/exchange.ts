@@ -27,7 +27,7 @@ import { runningInProcess, siblingsOf } from "./siblings.ts";
 import { situationOf } from "./situation.ts";
 import { noteClaim } from "./stalls.ts";
 import { startLeased } from "./start.ts";
-import type { PendingWrite, Running, WorkerState } from "./state.ts";
+import { hasSlot, type PendingWrite, type WorkerState } from "./state.ts";
 import { addSuccessors, releaseSuccessors } from "./successors.ts";
 
 // The worker's main cycle. An exchange is one round trip to the store, which writes the pending
@@ -169,8 +169,8 @@ function changeQueues(
   prefetch.release();
   replaceQueues(worker.queues, served);
   worker.contenders = [];
-  for (const { record, hasSlot } of worker.running) {
-    if (hasSlot) queueOf(worker.queues, record).running += 1;
+  for (const execution of worker.running) {
+    if (hasSlot(execution)) queueOf(worker.queues, execution.record).running += 1;
   }
 }
 
@@ -269,9 +269,7 @@ async function send(worker: WorkerState, plan: Plan): Promise<ExchangeResult | u
   const { runtime, clock, leaseMs } = worker;
   const { store } = runtime;
   const { writes, asks } = plan;
-  const started: readonly Running[] = worker.startedSuccessors
-    .splice(0)
-    .filter(({ hasSlot }) => hasSlot);
+  const started = worker.startedSuccessors.splice(0).filter(hasSlot);
   const began = clock.elapsed();
   try {
     const result = await store.exchange({
@@ -298,8 +296,7 @@ async function send(worker: WorkerState, plan: Plan): Promise<ExchangeResult | u
     if (asks.length > 0) recordExchange(worker.pace, tookMs);
     for (const [i, next] of started.entries()) {
       if (!result.leased?.[i]) continue;
-      next.isRecorded = true;
-      next.hasLease = true;
+      next.lease = "own";
       next.leaseEndsAt = Math.max(next.leaseEndsAt, began + leaseMs);
     }
     return result;

@@ -6,9 +6,15 @@ import { readJob } from "../model/job-state.ts";
 import { lossOf } from "../model/losses.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { withoutClaim } from "../model/writes.ts";
-import { abort, isSameAttempt } from "./active-jobs.ts";
+import { abort, isSameAttempt } from "./executions.ts";
 import { releaseOf } from "./reserved-jobs.ts";
-import type { Running, WorkerState } from "./state.ts";
+import {
+  type ActiveExecution,
+  abandonCauseOf,
+  hasSlot,
+  isInUserCode,
+  type WorkerState,
+} from "./state.ts";
 
 /**
  * The most that is added to a lease after the event loop was blocked. A suspended machine looks the
@@ -43,8 +49,8 @@ function detectBlocking(worker: WorkerState): number {
   const ms = Math.max(previousMs, Math.min(2 * blockedMs, MAX_EXTENSION_MS));
   worker.extension = { ms, until: now + EXTENSION_LASTS_MS };
   // An expired lease that nobody has reclaimed can be renewed, so try that before aborting.
-  for (const attempt of running) {
-    attempt.leaseEndsAt = Math.max(attempt.leaseEndsAt, now + leaseMs / 3);
+  for (const execution of running) {
+    execution.leaseEndsAt = Math.max(execution.leaseEndsAt, now + leaseMs / 3);
   }
   worker.renewSoon();
   const works = [...new Set(Array.from(running, ({ record }) => record.work))];
@@ -59,49 +65,50 @@ function detectBlocking(worker: WorkerState): number {
 /** Renews the leases, and aborts attempts that were cancelled, timed out or taken over. */
 export async function renewLeases(worker: WorkerState): Promise<Instant | undefined> {
   const { store } = worker.runtime;
-  const attempts = [...worker.running].filter((attempt) => needsRenewal(worker, attempt));
-  if (attempts.length === 0) return;
+  const executions = [...worker.running].filter((execution) => needsRenewal(worker, execution));
+  if (executions.length === 0) return;
   const leaseMs = currentLeaseMs(worker);
   const dueAt = store.now() + leaseMs;
   const leaseEndsAt = worker.clock.elapsed() + leaseMs;
   // A retry can start in this worker while the Job's lost attempt still runs. Only the later
   // attempt holds the lease.
-  const latest = new Map(attempts.map((attempt) => [keyText(attempt.record), attempt]));
+  const latest = new Map(executions.map((execution) => [keyText(execution.record), execution]));
   const records = Array.from(latest.values(), ({ record }) => record);
   const keys = await store.keepJobs(records, leaseMs);
   const renewed = new Set(keys.flatMap((key) => latest.get(keyText(key)) ?? []));
-  for (const attempt of renewed) {
-    attempt.record = { ...attempt.record, dueAt };
-    attempt.leaseEndsAt = leaseEndsAt;
-    attempt.hasLease = true;
+  for (const execution of renewed) {
+    execution.record = { ...execution.record, dueAt };
+    execution.leaseEndsAt = leaseEndsAt;
+    execution.lease = "own";
   }
-  for (const attempt of attempts) attempt.isRecorded = true;
-  const changed = attempts.filter(
-    (attempt) => !renewed.has(attempt) && (!attempt.ending || attempt.awaitsHook),
+  for (const execution of executions)
+    if (execution.lease === "borrowed") execution.lease = "refused";
+  const changed = executions.filter(
+    (execution) => !renewed.has(execution) && isInUserCode(execution),
   );
   if (changed.length === 0) return;
   const found = await store.loadJobs(changed.map(({ record }) => record));
   const byKey = byKeyText(found);
   let retryAt: Instant | undefined;
-  for (const attempt of changed) {
-    const record = byKey.get(keyText(attempt.record));
-    if (record !== undefined && isSameJob(record, attempt.record)) {
-      const isLocked = isSameClaim(record, attempt.record);
+  for (const execution of changed) {
+    const record = byKey.get(keyText(execution.record));
+    if (record !== undefined && isSameJob(record, execution.record)) {
+      const isLocked = isSameClaim(record, execution.record);
       if (isLocked) retryAt = store.now() + LOCKED_MS;
-      if (isLocked || hasCompletedItself(attempt, record)) continue;
+      if (isLocked || hasCompletedItself(execution, record)) continue;
     }
     const state = record?.worker === worker.id ? readJob(record) : undefined;
-    if (record === undefined || !state || !isSameAttempt(worker, attempt, { record, state })) {
-      const isCancelled = record?.status === "cancelled" && attempt.record.reservedUntil;
-      abort(worker, attempt, isCancelled ? "cancelled" : "takenOver");
+    if (record === undefined || !state || !isSameAttempt(worker, execution, { record, state })) {
+      const isCancelled = record?.status === "cancelled" && execution.record.reservedUntil;
+      abort(worker, execution, isCancelled ? "cancelled" : "takenOver");
       continue;
     }
     const task = currentTask(state);
     // The attempt's result is already stored; the response to that write has not arrived yet.
     if (isTerminalTask(task.actualStatus)) continue;
-    attempt.record = record;
+    execution.record = record;
     if (task.desiredStatus === "running") continue;
-    abort(worker, attempt, state.job.status === "cancelled" ? "cancelled" : "deadline");
+    abort(worker, execution, state.job.status === "cancelled" ? "cancelled" : "deadline");
   }
   return retryAt;
 }
@@ -119,15 +126,15 @@ const isSameClaim = (stored: JobRecord, known: JobRecord): boolean =>
  * Whether this attempt has marked its Job as succeeded with `complete`. If so, its lease is made
  * endless here, so that the handler can run on without being aborted.
  */
-function hasCompletedItself(attempt: Running, stored: JobRecord): boolean {
+function hasCompletedItself(execution: ActiveExecution, stored: JobRecord): boolean {
   if (stored.status !== "succeeded") return false;
-  const [known, state] = [readJob(attempt.record), readJob(stored)];
+  const [known, state] = [readJob(execution.record), readJob(stored)];
   // A task with a message was completed by the late success of an earlier attempt instead.
   const isOwn =
     currentTask(state).id === currentTask(known).id &&
     !isStartedAnew(known, state) &&
     !currentTask(state).message;
-  if (isOwn) attempt.leaseEndsAt = Infinity;
+  if (isOwn) execution.leaseEndsAt = Infinity;
   return isOwn;
 }
 
@@ -135,10 +142,11 @@ function hasCompletedItself(attempt: Running, stored: JobRecord): boolean {
  * Whether to renew the attempt's lease. An ended attempt is skipped while its lease is fresh,
  * because its result is normally stored long before the lease expires.
  */
-function needsRenewal(worker: WorkerState, attempt: Running): boolean {
-  const { abandonFor, hasSlot, leaseEndsAt } = attempt;
-  if (abandonFor === "takenOver") return false;
-  return hasSlot || leaseEndsAt - worker.clock.elapsed() < worker.leaseMs * 0.9;
+function needsRenewal(worker: WorkerState, execution: ActiveExecution): boolean {
+  if (abandonCauseOf(execution) === "takenOver") return false;
+  return (
+    hasSlot(execution) || execution.leaseEndsAt - worker.clock.elapsed() < worker.leaseMs * 0.9
+  );
 }
 
 /** Whether workers may not yet have stored what they did during a recent outage. */
@@ -152,8 +160,8 @@ export const CHECKS_PER_LEASE = 20;
 /** Aborts attempts whose lease ends before the next call: another process may then claim them. */
 export function abortExpired(worker: WorkerState): void {
   const nextCheckAt = detectBlocking(worker) + worker.leaseMs / CHECKS_PER_LEASE;
-  for (const attempt of worker.running) {
-    if (attempt.leaseEndsAt <= nextCheckAt) abort(worker, attempt, "leaseLost");
+  for (const execution of worker.running) {
+    if (execution.leaseEndsAt <= nextCheckAt) abort(worker, execution, "leaseLost");
   }
 }
 

@@ -1,7 +1,7 @@
 // A stored pause stops later claims. This file applies a pause to the Jobs that a worker has
 // already reserved, or is claiming at that moment.
 
-import type { RateLimit } from "../handlers/attempt/rate-limit.ts";
+import type { RateLimit } from "../handlers/execution/rate-limit.ts";
 import { refusalOf } from "../jobs/rate-limits.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import { flowOf } from "../model/job-state.ts";

@@ -1,9 +1,10 @@
 import type { Instant } from "@mesh/input";
+import { hasEnded } from "../handlers/execution/execution.ts";
 import { sumOf } from "../model/collections.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Cancel } from "../runtime/clock.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
-import { startAttempt } from "./active-jobs.ts";
+import { startExecution } from "./executions.ts";
 import { currentLeaseMs } from "./leases.ts";
 import { MAX_PREFETCH_BYTES, prefetchCount, prefetchLimit, waitLimitMs } from "./pace.ts";
 import { queueOf } from "./queues.ts";
@@ -15,7 +16,7 @@ import {
   unrecordedStart,
 } from "./reserved-jobs.ts";
 import { startLeased } from "./start.ts";
-import type { WorkerState } from "./state.ts";
+import { isInUserCode, type WorkerState } from "./state.ts";
 import { releaseSuccessors } from "./successors.ts";
 
 // On a backlog of short Jobs a worker reserves some ahead of its free slots. A reserved Job stays
@@ -121,7 +122,7 @@ export function createPrefetch(worker: WorkerState): Prefetch {
       pace.streak = 0;
     }
     const unrecorded = [...worker.running].find(
-      (one) => !one.isRecorded && (!one.ending || one.awaitsHook),
+      (one) => one.lease === "borrowed" && isInUserCode(one),
     );
     if (unrecorded && now - unrecorded.startedAt >= RECORD_MS) worker.renewSoon();
     cancelWatch =
@@ -154,7 +155,7 @@ export function createPrefetch(worker: WorkerState): Prefetch {
       count(reserved, -1);
       if (++batch.next === batch.jobs.length) batches.shift();
       if (job === undefined) toRecord.push(reserved.record);
-      else startAttempt(worker, job, { since: now, isRecorded: false });
+      else startExecution(worker, job, { since: now, lease: "borrowed" });
     }
     if (toRecord.length > 0) track(recordAndStart(worker, toRecord).finally(worker.onFreeSlot));
   };
@@ -237,9 +238,9 @@ async function recordAndStart(worker: WorkerState, reserved: readonly JobRecord[
 function countLongRunning({ running, clock, pace }: WorkerState): number {
   const before = clock.elapsed() - RECORD_MS - pace.meanMs;
   let count = 0;
-  for (const { startedAt, ending } of running) {
-    if (startedAt > before) break;
-    if (ending === undefined) count += 1;
+  for (const execution of running) {
+    if (execution.startedAt > before) break;
+    if (!hasEnded(execution)) count += 1;
   }
   return count;
 }

@@ -1,6 +1,6 @@
 import { currentTask } from "@mesh/jobs";
 import { lateSuccess } from "@mesh/jobs/internal";
-import { NOT_COMMITTED } from "../handlers/context.ts";
+import { NOT_COMMITTED } from "../handlers/ending.ts";
 import type { AttemptEnding, Sent } from "../jobs/transitions.ts";
 import {
   endOf,
@@ -27,7 +27,7 @@ import { noteFailure, noteSuccess } from "../runtime/loop.ts";
 import { unlockedOf } from "../stores/batches.ts";
 import { isSimpleUpdate } from "../stores/exchange.ts";
 import { queueDirectory } from "../stores/queue-directory.ts";
-import type { Running, WorkerState } from "./state.ts";
+import { type ActiveExecution, hasSlot, isInterrupted, type WorkerState } from "./state.ts";
 
 /** How long a worker keeps trying to store a result while the database is down or locked. */
 const OUTAGE_MS = 3_600_000;
@@ -63,23 +63,23 @@ export function eventSender(runtime: Runtime): WorkerState["send"] {
  */
 export function reportInExchange(
   worker: WorkerState,
-  attempt: Running,
+  execution: ActiveExecution,
   ending: AttemptEnding,
 ): Promise<boolean> | false {
   const { runtime } = worker;
   // A handler that completed its Job in its own transaction has changed the row.
   if (ending.completion !== undefined) return false;
-  const event = prepareEvent(runtime, endOf(attempt, ending, runtime.store.now()));
+  const event = prepareEvent(runtime, endOf(execution, ending, runtime.store.now()));
   if (event === undefined || !isSimpleUpdate(event.write)) return false;
   return new Promise((resolve) => {
     const settle = (isStored: boolean): void => {
-      if (isStored) attempt.stored = event.write.next;
+      if (isStored) execution.stored = event.write.next;
       if (isStored) event.publish();
       resolve(isStored);
     };
     worker.write({
       write: event.write,
-      kind: attempt.successor ? "handover" : "end",
+      kind: execution.successor ? "handover" : "end",
       settle,
     });
   });
@@ -88,32 +88,32 @@ export function reportInExchange(
 /** Stores how an attempt ended, and retries while the store fails. */
 export async function report(
   worker: WorkerState,
-  attempt: Running,
+  execution: ActiveExecution,
   ending: AttemptEnding,
 ): Promise<void> {
   const { runtime } = worker;
   const since = runtime.store.now();
-  for (let delayMs = 50; !attempt.isReleased; delayMs = Math.min(delayMs * 2, 2_000)) {
+  for (let delayMs = 50; !execution.isReleased; delayMs = Math.min(delayMs * 2, 2_000)) {
     try {
       // The Job that took over this slot runs under this attempt's lease. Ending the lease before
       // that Job has its own would let the queue exceed its limit.
-      if (!isCounted(attempt.successor)) await worker.renew();
-      if (!isCounted(attempt.successor)) {
+      if (!isCounted(execution.successor)) await worker.renew();
+      if (!isCounted(execution.successor)) {
         await sleep(worker.clock, delayMs);
         continue;
       }
-      const sent = await worker.send(endOf(attempt, ending, runtime.store.now()));
-      noteStored(attempt, sent);
-      if (sent?.wasIgnored) await reportLate(worker, attempt, ending);
-      return noteSuccess(runtime, attempt);
+      const sent = await worker.send(endOf(execution, ending, runtime.store.now()));
+      noteStored(execution, sent);
+      if (sent?.wasIgnored) await reportLate(worker, execution, ending);
+      return noteSuccess(runtime, execution);
     } catch (error) {
       const waitedMs = runtime.store.now() - since;
       const isLocked = isStoreError(error) && error.code === "locked";
-      if (!isLocked || waitedMs >= LOCKED_MS) noteFailure(runtime, attempt, error);
+      if (!isLocked || waitedMs >= LOCKED_MS) noteFailure(runtime, execution, error);
       if (waitedMs > (isStoreError(error) ? OUTAGE_MS : worker.leaseMs)) {
         emitProblem(
           worker,
-          attempt,
+          execution,
           "finished, but its result could not be stored: it will run again",
         );
         break;
@@ -121,31 +121,31 @@ export async function report(
       await sleep(worker.clock, delayMs);
     }
   }
-  runtime.failing.delete(attempt);
+  runtime.failing.delete(execution);
 }
 
-export function noteStored(attempt: Running, sent: Sent | undefined): void {
-  if (sent?.wasIgnored === false) attempt.stored = sent.record;
+export function noteStored(execution: ActiveExecution, sent: Sent | undefined): void {
+  if (sent?.wasIgnored === false) execution.stored = sent.record;
 }
 
 /** Completes the Job if this attempt succeeded after its lease or reservation was ended. */
 export async function reportLate(
   worker: WorkerState,
-  attempt: Running,
+  execution: ActiveExecution,
   ending: AttemptEnding,
 ): Promise<void> {
-  if (!isWorkDone(attempt, ending)) return;
+  if (!isWorkDone(execution, ending)) return;
   const { store } = worker.runtime;
-  const { id: taskId, restartCount } = currentTask(readJob(attempt.record));
+  const { id: taskId, restartCount } = currentTask(readJob(execution.record));
   // Repeats only if yet another attempt started in between, which the retry limit bounds.
-  while (!worker.isStopped || worker.running.has(attempt)) {
-    const [record] = await store.loadJobs([attempt.record]);
-    if (record === undefined || !isSameJob(record, attempt.record)) return;
+  while (!worker.isStopped || worker.running.has(execution)) {
+    const [record] = await store.loadJobs([execution.record]);
+    if (record === undefined || !isSameJob(record, execution.record)) return;
     // Completing the Job would free the slot of a retry that is still running.
     if (isClaimed(record) && record.status !== "failed" && (await holdsOthersBack(worker, record)))
       return;
     const state = stateForSuccess(record);
-    const isUnrecorded = isStartedAnew(readJob(attempt.record), state);
+    const isUnrecorded = isStartedAnew(readJob(execution.record), state);
     const event = lateSuccess(state, { taskId, at: store.now(), isUnrecorded });
     if (event === undefined) {
       if (
@@ -154,14 +154,14 @@ export async function reportLate(
       ) {
         emitProblem(
           worker,
-          attempt,
+          execution,
           "succeeded after its lease had expired and the Job had failed",
         );
       }
       return;
     }
     const sent = await worker.send({ record, state, event, result: ending.result, isDone: true });
-    if (!sent?.wasIgnored) return noteStored(attempt, sent);
+    if (!sent?.wasIgnored) return noteStored(execution, sent);
   }
 }
 
@@ -171,18 +171,18 @@ export async function reportLate(
  */
 export async function releaseClaims(
   { runtime }: WorkerState,
-  attempts: readonly Pick<Running, "record">[],
+  executions: readonly Pick<ActiveExecution, "record">[],
 ): Promise<boolean> {
-  const writes = attempts.flatMap(({ record }) =>
+  const writes = executions.flatMap(({ record }) =>
     record.claimedAt === undefined
       ? []
       : [{ before: record, next: withoutClaim(record, placeOf(record, record.claimedAt)) }],
   );
   const written = await runtime.store.saveJobs(writes).catch(() => []);
-  return written.length === attempts.length;
+  return written.length === executions.length;
 }
 
-type Facts = Pick<Running, "ending" | "stored" | "abortReason" | "isInterrupted">;
+type Facts = Pick<ActiveExecution, "ending" | "stored" | "abortReason" | "abortCauses">;
 
 const DEADLINE = { type: "deadlineExceeded", message: "its deadline has passed" };
 const LEASE_LOST = { type: "leaseLost", message: "its lease was lost" };
@@ -195,7 +195,7 @@ export function attemptResultOf({
   ending,
   stored,
   abortReason,
-  isInterrupted,
+  abortCauses,
 }: Facts): AttemptResult {
   const cause = (abortReason as { code?: string } | undefined)?.code;
   if (stored?.status === "succeeded") return { outcome: "succeeded" };
@@ -210,7 +210,7 @@ export function attemptResultOf({
       : undefined;
   if (cause === "deadline") return { outcome: "failed", error: DEADLINE, exception };
   if (cause === "stopping") return { outcome: "interrupted" };
-  if (isInterrupted || stored === undefined) {
+  if (isInterrupted(abortCauses) || stored === undefined) {
     return { outcome: "lost", error: LEASE_LOST, exception };
   }
   if (exception !== undefined) {
@@ -228,10 +228,10 @@ export function attemptResultOf({
  * Follows the chain of attempts that took over one slot. Returns false if one of them runs without
  * a stored lease, and so is not yet counted against the queue's limit.
  */
-function isCounted(successor: Running | undefined): boolean {
-  for (let attempt = successor; attempt !== undefined; attempt = attempt.successor) {
-    if (attempt.hasLease) return true;
-    if (attempt.hasSlot) return false;
+function isCounted(successor: ActiveExecution | undefined): boolean {
+  for (let execution = successor; execution !== undefined; execution = execution.successor) {
+    if (execution.lease === "own") return true;
+    if (hasSlot(execution)) return false;
   }
   return true;
 }
@@ -242,7 +242,7 @@ async function holdsOthersBack({ runtime }: WorkerState, record: JobRecord): Pro
   return queueDirectory(handlers).find(record.work).limits !== undefined;
 }
 
-function emitProblem({ runtime }: WorkerState, { record }: Running, problem: string): void {
+function emitProblem({ runtime }: WorkerState, { record }: ActiveExecution, problem: string): void {
   const message = `${record.id} ${problem}`;
   runtime.emit(jobEvent("job.problem", record, { at: runtime.store.now(), message }));
 }

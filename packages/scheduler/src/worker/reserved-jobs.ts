@@ -1,12 +1,13 @@
 import type { Instant } from "@mesh/input";
 import { deadlineOf } from "@mesh/jobs";
 import { decideStart } from "@mesh/jobs/internal";
+import type { Execution } from "../handlers/execution/execution.ts";
 import { awaitsDefaults } from "../jobs/late-defaults.ts";
 import { readJob, type WorkSpec } from "../model/job-state.ts";
 import { leaseEndOf } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
-import type { StartingJob, WorkerState } from "./state.ts";
+import type { WorkerState } from "./state.ts";
 
 // Decides whether a reserved or claimed Job may start, and builds the records to start or release
 // it.
@@ -23,7 +24,7 @@ export const hasTooManyUnstored = ({ running, busy }: WorkerState): boolean =>
  * too little of its lease is left.
  */
 export function checkStart(
-  { record, spec }: StartingJob,
+  { record, spec }: Pick<Execution, "record" | "spec">,
   leaseMs: number,
   now: Instant,
 ): ReturnType<typeof decideStart> {
@@ -39,7 +40,7 @@ export function checkStart(
 export function unrecordedStart(
   worker: WorkerState,
   { record: reserved, wasAbandoned }: ReservedJob,
-): StartingJob | undefined {
+): Pick<Execution, "record" | "spec"> | undefined {
   const { history, scheduleUid, wakeAt } = reserved;
   if (wasAbandoned || (history ?? scheduleUid ?? wakeAt) !== undefined) return undefined;
   if (awaitsDefaults(worker.runtime, reserved)) return undefined;

@@ -10,12 +10,12 @@ import { isActive } from "../model/phase.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { withoutClaim } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { startAttempt } from "./active-jobs.ts";
+import { startExecution } from "./executions.ts";
 import { isPausedSince } from "./pauses.ts";
 import { releaseClaims } from "./report.ts";
 import { checkStart } from "./reserved-jobs.ts";
 import type { ClaimedJob, PauseMark, WorkerState } from "./state.ts";
-import { deferSuspects, isolatedAttempt, startSuspect } from "./suspects.ts";
+import { deferSuspects, isolatedExecution, startSuspect } from "./suspects.ts";
 
 /** The event that fails a claimed Job at its deadline. The claim does not count as an attempt. */
 function expiryOfClaim(record: JobRecord, at: Instant): PendingEvent {
@@ -54,7 +54,7 @@ export async function startLeased(
     !isPausedSince(worker, pauseMark, record) &&
     !worker.isStopped &&
     !worker.isExclusive &&
-    (crashIsolationMs(state) === 0 || !isolatedAttempt(worker));
+    (crashIsolationMs(state) === 0 || !isolatedExecution(worker));
   const hasSlot = (): boolean =>
     (worker.prefetch ? worker.busy : Math.max(worker.busy, worker.running.size)) <
     worker.concurrency;
@@ -74,7 +74,7 @@ export async function startLeased(
     const decision = checkStart(job, leaseMs, now);
     if (decision === "expire") expired.push(expiryOfClaim(record, now));
     else if (decision === "start" && isAdmitted({ record, state }) && hasSlot()) {
-      startAttempt(worker, job, { since: since ?? clock.elapsed(), isRecorded: true });
+      startExecution(worker, job, { since: since ?? clock.elapsed(), lease: "own" });
     } else released.push(job);
     if (decision === "release") late += 1;
   }

@@ -1,8 +1,8 @@
 import type { Instant } from "@mesh/input";
+import { type Execution, hasEnded, type Supervisor } from "../handlers/execution/execution.ts";
 import type { Pauser } from "../jobs/rate-limits.ts";
 import type { AttemptEnding, PendingEvent, Sent } from "../jobs/transitions.ts";
 import type { Handler } from "../model/handler.ts";
-import type { WorkSpec } from "../model/job-state.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 import type { TransientSet } from "../model/transient-set.ts";
 import type { Cancel, Clock } from "../runtime/clock.ts";
@@ -44,12 +44,6 @@ export interface WorkerOptions {
 /** A Job that this process has claimed. */
 export type ClaimedJob = Pick<PendingEvent, "record" | "state">;
 
-/** A Job that is about to start. */
-export interface StartingJob {
-  readonly record: JobRecord;
-  readonly spec: WorkSpec;
-}
-
 /** A write that waits for the next exchange. */
 export interface PendingWrite {
   readonly write: JobWrite;
@@ -62,53 +56,57 @@ export interface PendingWrite {
   readonly settle: (isStored: boolean) => void;
 }
 
-/** An attempt that runs in this process. Its times are on the monotonic clock. */
-export interface Running {
-  record: JobRecord;
-  readonly ttlSeconds: number | undefined;
-  /** Created when the handler first reads `signal`. */
-  controller: AbortController | undefined;
-  abortReason: Error | undefined;
+/**
+ * The reasons for aborting a handler's signal. `leaseLost` is a lease that is about to expire, and
+ * `takenOver` a loss that the store has confirmed.
+ */
+export type AbortCause = "cancelled" | "deadline" | "leaseLost" | "takenOver" | "stopping";
+
+/** An execution, with the fields that only its worker uses. Times are on the monotonic clock. */
+export interface ActiveExecution extends Execution {
   readonly startedAt: number;
+  /**
+   * `borrowed` while a prefetched Job runs under its reservation, and the store shows it as
+   * pending. `own` once the store has confirmed its lease, and `refused` if a renewal has not.
+   */
+  lease: "borrowed" | "refused" | "own";
   leaseEndsAt: number;
-  /** If this Job is suspected of crashing workers: until when no other such Job starts here. */
-  readonly isolatedUntil: number;
-  /** Set when the handler has ended or is abandoned. */
+  /** Why the signal was aborted: each cause once, and the latest one last. */
+  abortCauses: readonly AbortCause[];
+  /** The stopping process has released the Job, at any stage: the worker stores nothing more. */
+  isReleased: boolean;
+  /** `ending` and `endedAt` are set from the stage `awaitingHook` on. */
   ending: AttemptEnding | undefined;
   endedAt: number | undefined;
-  /** The Job's record once the attempt's result is stored. */
+  /** The Job's record once the ending is stored. */
   stored: JobRecord | undefined;
-  /** False while a prefetched Job runs without a stored start, so the store shows it as pending. */
-  isRecorded: boolean;
+  /** The execution that took over this slot. It runs under this lease until it has its own. */
+  successor: ActiveExecution | undefined;
   cancelDeadline: Cancel | undefined;
   cancelGrace: Cancel | undefined;
+  /** If this Job is suspected of crashing workers: until when no other such Job starts here. */
+  readonly isolatedUntil: number;
   /**
-   * Set while this attempt runs alone in the worker, because its Job is suspected of freezing
+   * Set while this execution runs alone in the worker, because its Job is suspected of freezing
    * workers. Calling it lets the worker start other Jobs again.
    */
-  endIsolation?: (() => void) | undefined;
-  /** Why the handler is abandoned if it outlasts the grace period. */
-  abandonFor: "cancelled" | "deadline" | "takenOver" | undefined;
-  /** The lease was lost or the process stops, so a failure of the handler does not count. */
-  isInterrupted: boolean;
-  /** Set once the handler has failed, so that a later stop does not undo the attempt. */
-  isExempt?: boolean;
-  /**
-   * Whether the attempt occupies a slot. It can keep the slot after its handler has ended, while
-   * `onError` runs or the queue's next Jobs are being fetched.
-   */
-  hasSlot: boolean;
-  /**
-   * The attempt that took over this slot. It runs under this attempt's lease until it has its own.
-   */
-  successor: Running | undefined;
-  /** Whether the store has confirmed a lease for this attempt. */
-  hasLease: boolean;
-  /** The stopping process has released the Job: the handler's result no longer counts. */
-  isReleased: boolean;
-  /** The handler has ended, but the attempt keeps its slot and lease until `onError` returns. */
-  awaitsHook: boolean;
+  endIsolation: (() => void) | undefined;
 }
+
+export const hasSlot = ({ stage }: Execution): boolean => stage !== "storing";
+
+/** Whether the worker still waits for the user's code: the handler or its `onError` hook. */
+export const isInUserCode = (execution: Execution): boolean =>
+  !hasEnded(execution) || execution.stage === "awaitingHook";
+
+/** Whether the lease was lost or the process stops, so a failure of the handler does not count. */
+export const isInterrupted = (causes: readonly AbortCause[]): boolean =>
+  causes.some((cause) => cause !== "cancelled" && cause !== "deadline");
+
+/** Why the handler is abandoned if it outlasts the grace period. Undefined if it is not. */
+export const abandonCauseOf = ({ abortCauses }: ActiveExecution): AbortCause | undefined =>
+  abortCauses.findLast((cause) => cause === "deadline" || cause === "takenOver") ??
+  abortCauses.find((cause) => cause === "cancelled");
 
 /**
  * A position in the linked list of pauses that a worker has learned of. Following `next` gives
@@ -119,12 +117,12 @@ export interface PauseMark {
 }
 
 /** What the parts of a worker share. Its times are on the monotonic clock. */
-export interface WorkerState extends WorkerOptions {
+export interface WorkerState extends WorkerOptions, Supervisor {
   readonly runtime: Runtime;
   works: readonly string[];
   /** The calls of `onSucceeded` that have not settled. */
   readonly successHooks: Set<Promise<void>>;
-  readonly running: TransientSet<Running>;
+  readonly running: TransientSet<ActiveExecution>;
   readonly queues: Queues;
   /** Stores a Job event outside the worker's exchanges. Concurrent calls share one batch. */
   readonly send: (event: PendingEvent) => Promise<Sent | undefined>;
@@ -163,7 +161,7 @@ export interface WorkerState extends WorkerOptions {
   /** The due queues that wait for a slot. */
   contenders: readonly Queue[];
   /** Jobs that have started in an ended attempt's slot, and get leases with the next exchange. */
-  readonly startedSuccessors: Running[];
+  readonly startedSuccessors: ActiveExecution[];
   /**
    * True once the first write of this worker's entry in `workers()` has settled. Nothing is claimed
    * earlier, so that no handler runs while `start()` waits for that write.

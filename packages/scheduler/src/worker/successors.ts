@@ -1,10 +1,11 @@
 import type { Instant } from "@mesh/input";
+import type { Execution } from "../handlers/execution/execution.ts";
 import type { AttemptEnding } from "../jobs/transitions.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
 import { waitLimitMs } from "./pace.ts";
 import type { Queue } from "./queues.ts";
 import { checkStart, hasTooManyUnstored, releaseOf, unrecordedStart } from "./reserved-jobs.ts";
-import type { Running, StartingJob, WorkerState } from "./state.ts";
+import type { ActiveExecution, WorkerState } from "./state.ts";
 
 // Under a global limit, a slot would be empty for a round trip after each attempt. So the worker
 // reserves successors, and one starts in the slot of an attempt that has just ended. The limit
@@ -36,8 +37,12 @@ export function addSuccessors(
  * Whether the next Job may start in this attempt's slot, under its lease. That lease must be
  * certain to count against the queue's limit until the attempt's result is stored.
  */
-export function mayHandOver(worker: WorkerState, attempt: Running, ending: AttemptEnding): boolean {
-  const { abortReason, record, leaseEndsAt } = attempt;
+export function mayHandOver(
+  worker: WorkerState,
+  execution: ActiveExecution,
+  ending: AttemptEnding,
+): boolean {
+  const { abortReason, record, leaseEndsAt } = execution;
   return (
     (abortReason ?? ending.completion ?? record.scheduleUid) === undefined &&
     leaseEndsAt - worker.clock.elapsed() > worker.leaseMs / 3
@@ -48,7 +53,10 @@ export function mayHandOver(worker: WorkerState, attempt: Running, ending: Attem
  * Takes the next reserved Job to start in a slot that the queue has just freed. If that Job cannot
  * start, all of the queue's successors are released.
  */
-export function takeSuccessor(worker: WorkerState, queue: Queue): StartingJob | undefined {
+export function takeSuccessor(
+  worker: WorkerState,
+  queue: Queue,
+): Pick<Execution, "record" | "spec"> | undefined {
   const [first] = queue.successors.jobs;
   if (first === undefined) return undefined;
   const now = worker.clock.elapsed();

@@ -7,11 +7,11 @@ import type { JobRecord } from "../model/records.ts";
 import { withoutClaim } from "../model/writes.ts";
 import { sleep } from "../runtime/clock.ts";
 import { queueDirectory } from "../stores/queue-directory.ts";
-import { startAttempt } from "./active-jobs.ts";
+import { startExecution } from "./executions.ts";
 import { currentLeaseMs } from "./leases.ts";
 import { releaseClaims } from "./report.ts";
 import { checkStart } from "./reserved-jobs.ts";
-import type { ClaimedJob, Running, WorkerState } from "./state.ts";
+import type { ActiveExecution, ClaimedJob, WorkerState } from "./state.ts";
 
 // A suspect is a Job that may have crashed or frozen a worker. Suspects run in isolation, so that
 // only the Job that causes the problem fails.
@@ -32,7 +32,7 @@ export async function deferSuspects(
   const suspects = claimed.filter(({ state }) => crashIsolationMs(state) > 0);
   if (suspects.length === 0 || worker.isExclusive) return claimed;
   const now = worker.clock.elapsed();
-  const isolated = isolatedAttempt(worker);
+  const isolated = isolatedExecution(worker);
   const deferred = new Set(isolated === undefined ? suspects.slice(1) : suspects);
   if (deferred.size === 0) return claimed;
   // The longer the current suspect has run, the less often the others are claimed in vain.
@@ -50,7 +50,7 @@ export async function deferSuspects(
 }
 
 /** The running attempt that is suspected of a crash, and so keeps other suspects from starting. */
-export function isolatedAttempt({ running, clock }: WorkerState): Running | undefined {
+export function isolatedExecution({ running, clock }: WorkerState): ActiveExecution | undefined {
   return [...running].find(({ isolatedUntil }) => isolatedUntil > clock.elapsed());
 }
 
@@ -66,7 +66,7 @@ export async function startSuspect(worker: WorkerState, job: ClaimedJob): Promis
     worker.isExclusive = false;
     worker.onFreeSlot();
   };
-  let attempt: Running | undefined;
+  let execution: ActiveExecution | undefined;
   try {
     if (runsAlone && !isIdle(worker) && !(await drainFor(worker, job.record))) return false;
     const isAccountable = !runsAlone || isRepeated || isIdle(worker);
@@ -81,27 +81,27 @@ export async function startSuspect(worker: WorkerState, job: ClaimedJob): Promis
     if (worker.isStopped || checkStart(starting, leaseMs, runtime.store.now()) !== "start") {
       return await releaseClaims(worker, [{ record: { ...record, wakeAt: before.wakeAt } }]);
     }
-    attempt = startAttempt(worker, starting, { since: clock.elapsed(), isRecorded: true });
-    if (runsAlone && isAccountable) endIsolationAfter(worker, attempt, isolationMs, reopen);
+    execution = startExecution(worker, starting, { since: clock.elapsed(), lease: "own" });
+    if (runsAlone && isAccountable) endIsolationAfter(worker, execution, isolationMs, reopen);
     return true;
   } finally {
-    if (attempt?.endIsolation === undefined) reopen();
+    if (execution?.endIsolation === undefined) reopen();
   }
 }
 
 function endIsolationAfter(
   { clock }: WorkerState,
-  attempt: Running,
+  execution: ActiveExecution,
   ms: number,
   reopen: () => void,
 ): void {
   const end = (): void => {
-    attempt.endIsolation = undefined;
+    execution.endIsolation = undefined;
     cancel();
     reopen();
   };
   const cancel = clock.after(ms, end);
-  attempt.endIsolation = end;
+  execution.endIsolation = end;
 }
 
 const DRAIN_POLL_MS = 20;
@@ -129,9 +129,9 @@ async function drainFor(worker: WorkerState, record: JobRecord): Promise<boolean
   return !pauses.some(({ work, groupKey }) => names.includes(work) && groups.includes(groupKey));
 }
 
-const reported = new WeakSet<Running>();
+const reported = new WeakSet<ActiveExecution>();
 
-function reportDelay({ runtime }: WorkerState, isolated: Running): void {
+function reportDelay({ runtime }: WorkerState, isolated: ActiveExecution): void {
   if (reported.has(isolated)) return;
   reported.add(isolated);
   const { id } = isolated.record;

@@ -11,9 +11,9 @@ import { type QueueReport, type ServedQueue, withoutBookmark } from "../stores/e
 import { hasOpenOffer, OFFER_MS } from "../stores/fairness.ts";
 import type { Scope } from "../stores/flow.ts";
 import { pausesIn } from "../stores/notifications.ts";
-import { abortAll, allSettled, allStored } from "./active-jobs.ts";
 import { catchUp } from "./catch-up.ts";
 import { createExchanger } from "./exchange.ts";
+import { abort, abortAll, allSettled, allStored, onHandlerEnd } from "./executions.ts";
 import {
   abortExpired,
   CHECKS_PER_LEASE,
@@ -22,7 +22,7 @@ import {
   renewLeases,
 } from "./leases.ts";
 import { newPace } from "./pace.ts";
-import { followPause } from "./pauses.ts";
+import { followPause, pauseFor } from "./pauses.ts";
 import { createPrefetch } from "./prefetch.ts";
 import { declareHandlers, presenceOf, reconciler } from "./presence.ts";
 import { findQueue, hasLockedJobs, newQueues, notify, poll, reportsOf } from "./queues.ts";
@@ -30,7 +30,7 @@ import { startFlushing } from "./recorder.ts";
 import { eventSender } from "./report.ts";
 import { siblingsOf } from "./siblings.ts";
 import { stallWatcher } from "./stalls.ts";
-import type { WorkerOptions, WorkerState } from "./state.ts";
+import type { ActiveExecution, WorkerOptions, WorkerState } from "./state.ts";
 
 /** Runs Jobs in this process. */
 export interface Worker {
@@ -117,6 +117,9 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     track: (write) => prefetch.track(write),
     releaseReserved: (matches) => prefetch.release(matches),
     pause: pauserOf(runtime),
+    pauseFor: (record, limit) => pauseFor(worker, record, limit),
+    interrupt: (execution: ActiveExecution) => abort(worker, execution, "stopping"),
+    onHandlerEnd: (execution: ActiveExecution, ending) => onHandlerEnd(worker, execution, ending),
     pauseMark: {},
     busy: 0,
     withheld: 0,

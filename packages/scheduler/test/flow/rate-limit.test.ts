@@ -113,7 +113,7 @@ describe("a RateLimitError snoozes its Job", () => {
 
   it("from middleware around a plain function, and from another copy of the package", async () => {
     vi.resetModules();
-    const copy = await import("../../src/handlers/attempt/rate-limit.ts");
+    const copy = await import("../../src/handlers/execution/rate-limit.ts");
     expect(copy.RateLimitError).not.toBe(RateLimitError);
     const seen: number[] = [];
     const middleware: Middleware = ({ attempt }, next) => {

@@ -8,11 +8,12 @@ import type { Position } from "../../model/journal-entries.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import { NO_TIMEOUT } from "../../model/waits.ts";
-import { SNOOZE, stateOf } from "../attempt/attempt.ts";
-import { currentTime } from "../attempt/outage.ts";
-import { warn } from "../attempt/warnings.ts";
+import { SNOOZE } from "../execution/errors.ts";
+import { stateOf, type Unmet } from "../execution/execution.ts";
+import { currentTime } from "../execution/outage.ts";
+import { warn } from "../execution/warnings.ts";
 import { awaitsCall, callsIn, hasLostBranch, plainAwaitsIn, racesOf, useOf } from "./awaits.ts";
-import { type Condition, DROPPED, type Met, type Unmet } from "./call.ts";
+import { type Condition, DROPPED, type Met } from "./call.ts";
 import { type CallState, type Loop, type PendingCall, pendingOf, workingOf } from "./call-state.ts";
 import type { Journal } from "./journal.ts";
 import type { Node } from "./promise-graph.ts";
@@ -144,8 +145,8 @@ function awaitHandlerEnd(state: CallState): boolean {
   if (quietMs(state) < MAX_UNWINDING_MS) return true;
   const what = `the handler had not ended ${MAX_UNWINDING_MS / 1000} s after a wait had thrown`;
   const fix = 'rethrow an error with the code "snoozed"';
-  if (!mayLackBranch(state)) warn(state.handle, "suspensionCaught", `${what}: ${fix}`);
-  state.handle.endAsSnoozed?.();
+  if (!mayLackBranch(state)) warn(state.execution, "suspensionCaught", `${what}: ${fix}`);
+  state.endAsSnoozed();
   return false;
 }
 
@@ -170,7 +171,7 @@ function isEarly(state: CallState, { isReplayed, position }: PendingCall): boole
     (one) => one.order < order && one.order > loop.lastHanded,
   );
   // A retry may take another path, and must be able to beat a timer that failed the attempt.
-  const isCurrent = isCurrentRound(stateOf(state.handle), timing);
+  const isCurrent = isCurrentRound(stateOf(state.execution), timing);
   if (isCurrent && lacksEarlier && mayLackBranch(state)) {
     loop.hasWaitedInFull = quietMs(state) >= PLAIN_MS.awaited;
     return true;
@@ -223,22 +224,27 @@ function isInPlainAwait(state: CallState, limitMs?: number): boolean {
   loop.hasWaitedInFull ||= waitMs === PLAIN_MS.awaited;
   const what = `a promise outside any step was still pending after ${waitMs / 1000} s`;
   const fix = "put that work in a step, and use delaySeconds or timeoutSeconds instead of a timer";
-  warn(state.handle, "awaitOutsideStep", `${what}, and cannot go on while the Job waits: ${fix}`);
+  warn(
+    state.execution,
+    "awaitOutsideStep",
+    `${what}, and cannot go on while the Job waits: ${fix}`,
+  );
   return false;
 }
 
 /** Checks the conditions, and starts the call whose condition was met first. */
 async function startEarliest(state: CallState): Promise<void> {
-  const { handle, loop } = state;
+  const { execution, loop } = state;
   const { changes, lastPoll, unmet } = loop;
   const waiting = wanted(state).filter((item) => item.state === "waiting");
-  const isDue = (item: PendingCall) => (unmet.get(item)?.until ?? 0) <= handle.runtime.store.now();
+  const isDue = (item: PendingCall) =>
+    (unmet.get(item)?.until ?? 0) <= execution.runtime.store.now();
   const isFresh =
     lastPoll?.changes === changes &&
     lastPoll.count === waiting.length &&
     realTimers.now() - lastPoll.at < POLL_MS;
   if (isFresh && !waiting.some(isDue)) return;
-  const poll = { now: await currentTime(handle).catch(() => handle.runtime.store.now()) };
+  const poll = { now: await currentTime(execution).catch(() => execution.runtime.store.now()) };
   const met: (Met & { readonly item: PendingCall })[] = [];
   for (const item of waiting) {
     const found = await item.condition?.check(poll).catch((error) => throwFrom(state, item, error));
@@ -296,7 +302,7 @@ async function persistWaits(state: CallState): Promise<void> {
   };
   // An earlier execution without promise tracking may have missed a race and stored a wrong end
   // time, so its stored times are not trusted.
-  const wasWatched = stateOf(state.handle).job.snooze?.reason !== NOT_WATCHED;
+  const wasWatched = stateOf(state.execution).job.snooze?.reason !== NOT_WATCHED;
   const isKnown = wasWatched && (loop.last === undefined || loop.last.isReplayed === true);
   for (const item of pendingOf(state, "waiting")) {
     const { persist, until = NO_TIMEOUT } = item.condition as Condition;
@@ -333,7 +339,7 @@ function suspendIfIdle(state: CallState): void {
 
 /** Without `unmet`, the handler runs again at once, and is watched from its first line. */
 export function suspend(state: CallState, unmet?: readonly Unmet[]): false {
-  const atOnce = { until: state.handle.runtime.store.now(), reason: NOT_WATCHED };
+  const atOnce = { until: state.execution.runtime.store.now(), reason: NOT_WATCHED };
   state.loop.suspendedFor = !unmet || mayLackBranch(state) ? [atOnce] : unmet;
   interruptAll(state);
   return false;

@@ -1,9 +1,9 @@
 // The state of the calls in one execution of a handler. Each part names the file that owns it.
 
 import type { Origin, Position, StoredCall } from "../../model/journal-entries.ts";
-import type { AttemptHandle } from "../attempt/attempt.ts";
+import type { Execution, Unmet } from "../execution/execution.ts";
 import { awaitsCall } from "./awaits.ts";
-import type { Call, Condition, Ready, Unmet } from "./call.ts";
+import type { Call, Condition, Ready } from "./call.ts";
 import type { Failures } from "./failures.ts";
 import type { Journal } from "./journal.ts";
 import type { Node, Scope, Watcher } from "./promise-graph.ts";
@@ -110,11 +110,9 @@ export interface Loop {
 
 /** The state of all calls in one execution of a handler. `close.ts` owns the mutable fields. */
 export interface CallState {
-  readonly handle: AttemptHandle;
-  /** Whether the attempt has called `complete`. */
-  isCompleting(): boolean;
-  /** Cancels the snooze that a step has returned, and returns it as a time to wait for instead. */
-  takeSnooze(): Unmet;
+  readonly execution: Execution;
+  /** Ends the execution without waiting for its handler. */
+  endAsSnoozed(): void;
   readonly watcher: Watcher;
   readonly outcomes: Outcomes;
   readonly loop: Loop;

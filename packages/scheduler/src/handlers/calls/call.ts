@@ -2,10 +2,10 @@
 // condition, and ends with an outcome that is stored. `perform.ts` runs calls.
 
 import { type Diagnostic, describeProblems, type Instant, mapOf } from "@mesh/input";
-import type { JobWaitFor } from "@mesh/jobs";
 import { PermanentError } from "../../model/errors.ts";
 import type { Position } from "../../model/journal-entries.ts";
 import { keyName, satisfying } from "../../validation/input.ts";
+import type { Unmet } from "../execution/execution.ts";
 import type { CallJournal } from "./journal.ts";
 
 export interface Call {
@@ -93,16 +93,6 @@ export interface Met extends Ready {
 }
 
 export const RANK = { first: -1, last: Number.MAX_SAFE_INTEGER } as const;
-
-export interface Unmet {
-  /** The latest time at which to check the condition again. */
-  readonly until: Instant;
-  /** The message or children that can meet the condition before `until`. */
-  readonly wait?: JobWaitFor;
-  readonly reason?: string | undefined;
-  /** True for the handler's own call of `snooze`, which counts in `context.snoozes`. */
-  readonly isCounted?: boolean;
-}
 
 /** Memoizes `read` for each poll, so that conditions that are checked together share one read. */
 export function perPoll<T>(read: () => Promise<T>): (poll: Poll) => Promise<T> {

@@ -1,19 +1,18 @@
 // The entry point of this folder: `step`, `children` and `receive` for one execution of a handler.
 
 import { currentTask } from "@mesh/jobs";
-import type { StepContext, StepOptions } from "../../model/handler.ts";
-import type { HandlerContext } from "../../model/handler-context.ts";
 import { isInHandler, isInStep } from "../../model/handler-frame.ts";
 import { readJob } from "../../model/job-state.ts";
 import { inScope, unseen } from "../../model/neutral-context.ts";
 import type { JobRecord } from "../../model/records.ts";
-import { isFatal, SNOOZE } from "../attempt/attempt.ts";
-import { warn } from "../attempt/warnings.ts";
-import type { Call, Unmet } from "./call.ts";
+import { isFatal, SNOOZE } from "../execution/errors.ts";
+import type { Execution, Steps } from "../execution/execution.ts";
+import { warn } from "../execution/warnings.ts";
+import type { Call } from "./call.ts";
 import { fail, NOT_WATCHED, newLoop, suspend } from "./call-loop.ts";
 import { type CallState, mayNeedHooks } from "./call-state.ts";
 import { childCallsOf, childrenCall } from "./children.ts";
-import { type CallsEnding, close } from "./close.ts";
+import { close } from "./close.ts";
 import { begin } from "./perform.ts";
 import type { Watcher } from "./promise-graph.ts";
 import { receiveCall, receiverOf } from "./receive.ts";
@@ -25,7 +24,7 @@ import { type Allowance, watchWithHooks } from "./with-hooks.ts";
 import { watchWithoutHooks } from "./without-hooks.ts";
 
 export { nextTurn } from "./unwinding.ts";
-export { NOT_WATCHED, type Unmet, type Watcher };
+export { NOT_WATCHED };
 
 /**
  * A handler that catches the snooze error this many times and calls again is in an endless loop.
@@ -62,34 +61,13 @@ function hasWaited(record: JobRecord): boolean {
   return waits !== undefined || isDelayed || reason === NOT_WATCHED;
 }
 
-export interface Calls extends Pick<HandlerContext, "children" | "receive"> {
-  step(name: string, run: (context: StepContext) => unknown, options?: StepOptions): Promise<never>;
-  /**
-   * Whether a wait or a `fatal` error has interrupted the handler. Every further call then throws,
-   * so that a `catch` block cannot run a step.
-   */
-  isSuspended(): boolean;
-  /**
-   * The rejected promise that a call returns while the handler is suspended. If the handler keeps
-   * catching the rejection, its attempt is ended.
-   */
-  refuse(): Promise<never>;
-  /** Whether the handler is suspended, or a step has returned a snooze. */
-  hasSnoozed(): boolean;
-  /**
-   * Called when the handler has ended. Runs the waits that it left pending, unless it failed, waits
-   * for its running steps, and stores the caught errors that a replay needs.
-   */
-  close(
-    failure: { readonly error?: unknown } | undefined,
-    isSnoozed: () => boolean,
-  ): Promise<CallsEnding>;
-}
-
-export function callsOf(given: Omit<CallState, "outcomes" | "loop" | "phase">): Calls {
-  const { handle, watcher } = given;
+export function createSteps(execution: Execution, endAsSnoozed: () => void): Steps {
+  const watcher = execution.watcher as Watcher;
+  const hasHandlerEnded = ["succeeded", "failed"].includes(execution.handlerStatus);
   const state: CallState = {
-    ...given,
+    execution,
+    watcher,
+    endAsSnoozed,
     outcomes: {
       pending: new Map(),
       made: new Map(),
@@ -100,11 +78,11 @@ export function callsOf(given: Omit<CallState, "outcomes" | "loop" | "phase">): 
       lastOrder: 0,
       storedOrder: 0,
     },
-    loop: newLoop(handle.attempt.record.history === undefined),
-    phase: handle.hasSucceeded === undefined ? "running" : "closed",
+    loop: newLoop(execution.record.history === undefined),
+    phase: hasHandlerEnded ? "closed" : "running",
   };
   const { outcomes, loop } = state;
-  const [childCalls, receiver] = [childCallsOf(handle), receiverOf(handle)];
+  const [childCalls, receiver] = [childCallsOf(execution), receiverOf(execution)];
   watcher.graph.onPlainWin = (race) =>
     void unseen(() =>
       inScope(undefined, () =>
@@ -120,11 +98,11 @@ export function callsOf(given: Omit<CallState, "outcomes" | "loop" | "phase">): 
       if (awaitsCall === "no") loop.interrupted?.set(item, "unknown");
     const error = isFatal(outcomes.late?.error) ? outcomes.late?.error : SNOOZE;
     if (++refusals <= MAX_CAUGHT_SNOOZES) return handled(Promise.reject(error));
-    handle.endAsSnoozed?.();
+    endAsSnoozed();
     return new Promise(() => {});
   };
   const make = (create: () => Call): Promise<never> => {
-    if (handle.hasSucceeded) warn(handle, "stepNotAwaited", AFTER_RETURN);
+    if (execution.handlerStatus === "succeeded") warn(execution, "stepNotAwaited", AFTER_RETURN);
     // A function that the handler does not await may have lost a race, which only hooks can tell.
     if (mayNeedHooks(state) && !isInHandler()) {
       watcher.open();
@@ -152,6 +130,6 @@ export function callsOf(given: Omit<CallState, "outcomes" | "loop" | "phase">): 
     isSuspended: () => loop.interrupted !== undefined,
     refuse,
     hasSnoozed: () => outcomes.hasSnoozed || loop.suspendedFor !== undefined,
-    close: (ending, isSnoozed) => close(state, ending, isSnoozed),
+    close: (failure) => close(state, failure),
   };
 }

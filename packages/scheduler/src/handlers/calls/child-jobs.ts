@@ -17,14 +17,15 @@ import { callPrefixOf } from "../../model/waits.ts";
 import { retryWrite } from "../../model/writes.ts";
 import { loadableBatches } from "../../stores/batches.ts";
 import { type ChildSummary, hasFailed } from "../../stores/child-summaries.ts";
-import { type AttemptHandle, asPermanent } from "../attempt/attempt.ts";
-import { duringOutage } from "../attempt/outage.ts";
-import { warn } from "../attempt/warnings.ts";
+import { asPermanent } from "../execution/errors.ts";
+import { type Execution, signalOf } from "../execution/execution.ts";
+import { duringOutage } from "../execution/outage.ts";
+import { warn } from "../execution/warnings.ts";
 import { type Journal, saveEntry, type WriteEntry } from "./journal.ts";
 
 /** A call of `children`, with its list of Jobs, in one execution of the handler. */
 export interface List {
-  readonly handle: AttemptHandle;
+  readonly execution: Execution;
   readonly journal: Journal;
   /** The prefix of this call's error messages. */
   readonly label: string;
@@ -45,19 +46,19 @@ export interface List {
  * the unique key that another Job holds for now.
  */
 export async function create(list: List): Promise<string | undefined> {
-  const { handle, journal, stored, budget, items } = list;
-  const { runtime, attempt } = handle;
-  handle.signal().throwIfAborted();
-  const call = callPrefixOf(attempt.record) + runtime.newId();
+  const { execution, journal, stored, budget, items } = list;
+  const { runtime } = execution;
+  signalOf(execution).throwIfAborted();
+  const call = callPrefixOf(execution.record) + runtime.newId();
   const records = await recordsOf(list, call, list.jobs);
   const json = JSON.stringify({ value: { call, count: records.length, budget } satisfies Created });
   const obstacle = await withChildren(list, records, (write) =>
     journal.save(stored, json, { items }, write),
   );
   if (obstacle !== undefined) return obstacle;
-  await checked(list, () => checkNoCycle(runtime, attempt.record, records));
-  const mistake = await checked(list, () => describeEscape(runtime, attempt.record, records));
-  if (mistake) warn(handle, "childrenWithoutGroup", `${list.label}: ${mistake}`);
+  await checked(list, () => checkNoCycle(runtime, execution.record, records));
+  const mistake = await checked(list, () => describeEscape(runtime, execution.record, records));
+  if (mistake) warn(execution, "childrenWithoutGroup", `${list.label}: ${mistake}`);
   return undefined;
 }
 
@@ -66,17 +67,17 @@ export async function create(list: List): Promise<string | undefined> {
  * ones. Returns undefined on success, or why that is not possible yet.
  */
 export async function runAgain(list: List, created: Created): Promise<string | undefined> {
-  const { handle, budget, indexes } = list;
-  const { store, retention, emit } = handle.runtime;
-  const parent = handle.attempt.record;
+  const { execution, budget, indexes } = list;
+  const { store, retention, emit } = execution.runtime;
+  const parent = execution.record;
   const { children } = await loadChildren(list, created, 0);
   const keys = children.flatMap((child) =>
     child && hasFailed(child) ? { id: child.id, namespace: parent.namespace } : [],
   );
   // Load the children in pages, because each record holds all of its attempts.
-  for (const page of await duringOutage(handle, () => loadableBatches(store, keys, PAGE))) {
+  for (const page of await duringOutage(execution, () => loadableBatches(store, keys, PAGE))) {
     const at = store.now();
-    const failed = await duringOutage(handle, () => store.loadJobs(page));
+    const failed = await duringOutage(execution, () => store.loadJobs(page));
     const taken = await checked(list, () => describeTakenKey(store, parent, failed));
     if (taken !== undefined) return taken;
     const writes = failed.flatMap((child) => {
@@ -90,7 +91,9 @@ export async function runAgain(list: List, created: Created): Promise<string | u
       return retryWrite(child, event, retention) ?? [];
     });
     if (writes.length < page.length) return STOPPING;
-    const saved = new Set((await duringOutage(handle, () => store.saveJobs(writes))).map(keyText));
+    const saved = new Set(
+      (await duringOutage(execution, () => store.saveJobs(writes))).map(keyText),
+    );
     for (const { before } of writes)
       if (saved.has(keyText(before))) emit(reopenedEvent(before, at));
     if (saved.size < page.length) return STOPPING;
@@ -102,8 +105,8 @@ export async function runAgain(list: List, created: Created): Promise<string | u
   const deleted = all.filter((_, index) => children[index] === undefined);
   const entry = { kind: "outcome", name: created.call, value: JSON.stringify({ budget }) } as const;
   if (deleted.length > 0)
-    handle.tools?.logOnce(`${list.label}: created ${deleted.length} deleted Job(s) again`);
-  return withChildren(list, deleted, (write) => saveEntry(handle, entry, write));
+    execution.reporter?.logOnce(`${list.label}: created ${deleted.length} deleted Job(s) again`);
+  return withChildren(list, deleted, (write) => saveEntry(execution, entry, write));
 }
 
 const PAGE = 100;
@@ -111,25 +114,26 @@ const STOPPING = "a cancelled child must run again, and has not stopped yet";
 
 /** The children in their original order, with `undefined` for a child that was deleted. */
 export async function loadChildren(
-  { handle }: List,
+  { execution }: List,
   { call, count }: Created,
   maxBytes: number,
 ): Promise<{ readonly children: readonly (ChildSummary | undefined)[]; readonly bytes: number }> {
-  const { rows, bytes } = await duringOutage(handle, () =>
-    handle.runtime.store.waits.children(handle.attempt.record, call, maxBytes),
+  const { rows, bytes } = await duringOutage(execution, () =>
+    execution.runtime.store.waits.children(execution.record, call, maxBytes),
   );
   const children = new Array<ChildSummary | undefined>(count).fill(undefined);
   for (const row of rows) children[row.index] = row;
   return { children, bytes };
 }
 
-const checked = <T>({ label, handle }: List, run: () => Promise<T>): Promise<T> =>
-  asPermanent(label, () => duringOutage(handle, run));
+const checked = <T>({ label, execution }: List, run: () => Promise<T>): Promise<T> =>
+  asPermanent(label, () => duringOutage(execution, run));
 
 function recordsOf(list: List, call: string, jobs: List["jobs"]): Promise<readonly JobRecord[]> {
-  const { runtime, attempt } = list.handle;
+  const { execution } = list;
+  const { runtime } = execution;
   const { trace } = list;
-  return checked(list, () => childRecords(runtime, attempt.record, { call, trace }, jobs));
+  return checked(list, () => childRecords(runtime, execution.record, { call, trace }, jobs));
 }
 
 /**
@@ -141,7 +145,8 @@ async function withChildren(
   records: readonly JobRecord[],
   save: (write: WriteEntry) => Promise<void>,
 ): Promise<string | undefined> {
-  const { runtime, attempt } = list.handle;
+  const { execution } = list;
+  const { runtime } = execution;
   const { waits, jobData } = runtime.store;
   let taken: JobRecord | undefined;
   try {
@@ -159,6 +164,6 @@ async function withChildren(
   const child = taken;
   return checked(list, async () => {
     if (await isPermanentConflict(runtime.store, child, records)) throw takenError(child);
-    return (await describeTakenKey(runtime.store, attempt.record, [child])) ?? "a key was in use";
+    return (await describeTakenKey(runtime.store, execution.record, [child])) ?? "a key was in use";
   });
 }

@@ -16,9 +16,10 @@ import { decodeOutcome } from "../../model/values.ts";
 import { NO_TIMEOUT } from "../../model/waits.ts";
 import { type ChildSummary, hasFailed } from "../../stores/child-summaries.ts";
 import { anyValue, check } from "../../validation/input.ts";
-import { type AttemptHandle, asPermanent, fatal, stateOf } from "../attempt/attempt.ts";
-import { duringOutage } from "../attempt/outage.ts";
-import type { Call, Condition, Met, Poll, Replayed, Unmet } from "./call.ts";
+import { asPermanent, fatal } from "../execution/errors.ts";
+import { type Execution, stateOf, type Unmet } from "../execution/execution.ts";
+import { duringOutage } from "../execution/outage.ts";
+import type { Call, Condition, Met, Poll, Replayed } from "./call.ts";
 import { checkCallName, perPoll, RANK } from "./call.ts";
 import { create, type List, loadChildren, runAgain } from "./child-jobs.ts";
 import { type CallJournal, dueTime, type Journal, saveEntry } from "./journal.ts";
@@ -48,19 +49,19 @@ interface Decided {
 
 /** What the calls of `children` in one run share. */
 export interface ChildCalls {
-  readonly handle: AttemptHandle;
+  readonly execution: Execution;
   /** The ids of the `children` calls whose Jobs have not ended. */
   readonly open: Set<string>;
   progress(poll: Poll): Promise<ReadonlyMap<string, ChildrenFacts>>;
 }
 
-export function childCallsOf(handle: AttemptHandle): ChildCalls {
+export function childCallsOf(execution: Execution): ChildCalls {
   const open = new Set<string>();
   const read = () =>
-    duringOutage(handle, () =>
-      handle.runtime.store.waits.progress(handle.attempt.record, [...open]),
+    duringOutage(execution, () =>
+      execution.runtime.store.waits.progress(execution.record, [...open]),
     );
-  return { handle, open, progress: perPoll(read) };
+  return { execution, open, progress: perPoll(read) };
 }
 
 const optionsShape = /* @__PURE__ */ mapOf(
@@ -75,8 +76,8 @@ export function childrenCall(
   options: ChildrenOptions = {},
 ): Call {
   checkCallName("call of children", name, options);
-  const { handle } = childCalls;
-  const { definitions, telemetry } = handle.runtime;
+  const { execution } = childCalls;
+  const { definitions, telemetry } = execution.runtime;
   const { key, onFailure = "Fail" } = options;
   const stored = callName("children", name, key);
   const label = `children ${quote(name)}`;
@@ -89,8 +90,8 @@ export function childrenCall(
     async open(journal, isHeld) {
       await asPermanent(label, () => check(options, optionsShape, "invalid options"));
       const items = fingerprintsOf(jobs, (work) => definitions?.nameOf(work) ?? work);
-      const budget = budgetOf(stateOf(handle));
-      const list = { handle, journal, label, stored, jobs, items, budget };
+      const budget = budgetOf(stateOf(execution));
+      const list = { execution, journal, label, stored, jobs, items, budget };
       const given = { ...list, trace: telemetry?.trace(), name, onFailure, childCalls, isHeld };
       return open({ ...given, indexes: indexesOf(given) });
     },
@@ -122,15 +123,15 @@ function indexesOf(list: Omit<List, "indexes">): List["indexes"] {
 }
 
 async function open(given: Given): Promise<Replayed | Condition> {
-  const { handle, journal, stored, budget } = given;
-  const { store } = handle.runtime;
+  const { execution, journal, stored, budget } = given;
+  const { store } = execution.runtime;
   const entry = journal.get(stored);
   if (entry === undefined) return conditionOf(given, () => create(given));
   const created = entry.value as Created;
   const position = entry.position;
   if (created.count === 0) return { position, read: () => [] };
-  const read = () => store.waits.outcome(handle.attempt.record, created.call);
-  const json = await duringOutage(handle, read);
+  const read = () => store.waits.outcome(execution.record, created.call);
+  const json = await duringOutage(execution, read);
   const decided: Decided = json === undefined ? created : JSON.parse(json);
   const isFinal = decided.position && journal.isFinal(decided.position.order);
   if (decided.all === undefined && decided.budget !== budget && !isFinal) {
@@ -148,8 +149,8 @@ async function conditionOf(
   given: Given,
   prepare?: () => Promise<string | undefined>,
 ): Promise<Condition> {
-  const { handle, journal, stored, childCalls, name, onFailure } = given;
-  const { store } = handle.runtime;
+  const { execution, journal, stored, childCalls, name, onFailure } = given;
+  const { store } = execution.runtime;
   const now = store.now();
   const created = (): Created => journal.get(stored)?.value as Created;
   let obstacle: Unmet | undefined;
@@ -199,7 +200,7 @@ async function readOutcomes(
   created: Created,
   now: Instant,
 ): Promise<Met | undefined> {
-  const { handle, journal, stored, budget, onFailure } = given;
+  const { execution, journal, stored, budget, onFailure } = given;
   if (created.count === 0) {
     const { items = "" } = journal.get(stored) ?? {};
     const run: Met["run"] = async ({ end }) => {
@@ -226,7 +227,7 @@ async function readOutcomes(
   const found = isFailure ? { failed: { ...(all[index] as StoredChild), index } } : { all };
   const run: Met["run"] = async ({ end }) => {
     const decided: Decided = { budget, ...found, position: end() };
-    await saveEntry(handle, {
+    await saveEntry(execution, {
       kind: "outcome",
       name: created.call,
       value: JSON.stringify(decided),

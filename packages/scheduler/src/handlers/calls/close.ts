@@ -3,10 +3,10 @@
 import { quote } from "@mesh/input";
 import { PermanentError } from "../../model/errors.ts";
 import { waitAtMost } from "../../runtime/clock.ts";
-import { rateLimitOf } from "../attempt/rate-limit.ts";
-import { warn } from "../attempt/warnings.ts";
+import { type Steps, signalOf, snoozeOf } from "../execution/execution.ts";
+import { rateLimitOf } from "../execution/rate-limit.ts";
+import { warn } from "../execution/warnings.ts";
 import { isRace, useOf } from "./awaits.ts";
-import type { Unmet } from "./call.ts";
 import { changed, interruptAll, MAX_ABANDONED_MS } from "./call-loop.ts";
 import {
   type CallState,
@@ -17,24 +17,15 @@ import {
 } from "./call-state.ts";
 import { detourOf } from "./replay.ts";
 
-/** The state of a handler's steps and waits when the handler has ended. */
-export interface CallsEnding {
-  /** What the Job waits for. */
-  readonly unmet?: readonly Unmet[] | undefined;
-  /** An error that fails the attempt even if the handler has returned normally. */
-  readonly lateError?: unknown;
-}
-
 export async function close(
   state: CallState,
   ending: { readonly error?: unknown } | undefined,
-  isSnoozed: () => boolean,
-): Promise<CallsEnding> {
-  const { outcomes, loop } = state;
+): ReturnType<Steps["close"]> {
+  const { execution, outcomes, loop } = state;
   const isRefused = rateLimitOf(ending?.error) !== undefined;
   // A worker that stops does not count a failure, also of a run that has only replayed its calls.
-  if (ending) outcomes.signal ??= state.handle.signal();
-  const isDone = (): boolean => !ending && !isSnoozed() && !loop.interrupted;
+  if (ending) outcomes.signal ??= signalOf(execution);
+  const isDone = (): boolean => !ending && !snoozeOf(execution) && !loop.interrupted;
   const mistake = loop.interrupted ? undefined : detourOf(state);
   if (!isDone() && !isRefused && !loop.interrupted && !mistake) warnIfStuck(state, ending?.error);
   const untilIdle = (phase: CallState["phase"]): Promise<void> =>
@@ -67,7 +58,7 @@ export async function close(
     else if (!isRefused && isStopping(state)) await failures?.save();
     else if (ending || lateError) {
       // The forgotten steps run again, which only a failure that counts may cause.
-      state.handle.drain.exempt();
+      if (execution.stage === "running") execution.stage = "failing";
       const error = lateError ? { errors: [lateError, ...own] } : ending?.error;
       await failures?.forget(error, isRefused);
     }
@@ -81,11 +72,16 @@ const isWanted = ({ node }: PendingCall): boolean =>
   useOf(node) !== "dropped" && ![...node.users].some(({ into }) => into && isRace(into));
 
 /** Warns of a run that only replayed a handled error, and so ends as every later one will. */
-function warnIfStuck({ handle, outcomes, loop }: CallState, error: unknown): void {
+function warnIfStuck({ execution, outcomes, loop }: CallState, error: unknown): void {
   const name = outcomes.failures?.keptName(error);
   if (name === undefined || !loop.isReacting || outcomes.lastOrder > outcomes.storedOrder) return;
   const what = `the step ${quote(name)} does not run again, because a later step has succeeded`;
-  warn(handle, "failedStepKept", `${what}: to repeat it, throw its error, also as a cause`, name);
+  warn(
+    execution,
+    "failedStepKept",
+    `${what}: to repeat it, throw its error, also as a cause`,
+    name,
+  );
 }
 
 function unfinishedError({ call }: PendingCall): Error {

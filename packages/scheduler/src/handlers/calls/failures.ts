@@ -27,10 +27,11 @@ import {
   segmentName,
 } from "../../model/stored-failures.ts";
 import { causesOf } from "../../model/thrown.ts";
-import { type AttemptHandle, fatal, stateOf } from "../attempt/attempt.ts";
-import { definitionOf } from "../attempt/contracts.ts";
-import { RateLimitError } from "../attempt/rate-limit.ts";
-import { RetryAfterError } from "../attempt/retry-after.ts";
+import { definitionOf } from "../execution/contracts.ts";
+import { fatal } from "../execution/errors.ts";
+import { type Execution, stateOf } from "../execution/execution.ts";
+import { RateLimitError } from "../execution/rate-limit.ts";
+import { RetryAfterError } from "../execution/retry-after.ts";
 import type { Call, Replayed } from "./call.ts";
 import type { Journal } from "./journal.ts";
 
@@ -41,13 +42,13 @@ export type Failures = ReturnType<typeof failuresOf>;
 
 /** `onCertainFlaw` fails the attempt, when the handler needs what a stored error lacks. */
 export function failuresOf(
-  handle: AttemptHandle,
+  execution: Execution,
   journal: Journal,
   onCertainFlaw: (error: Error) => void,
 ) {
-  const listed = definitionOf(handle)?.errors;
+  const listed = definitionOf(execution)?.errors;
   const classes = () => errorClasses({ RateLimitError, RetryAfterError }, listed);
-  const read = readFailures(stateOf(handle), journal.get);
+  const read = readFailures(stateOf(execution), journal.get);
   const { stored, forgotten, lastOrder, overtakers, ...segments } = read;
   const isHandled = (one: Failure): boolean => journal.isFollowed(orderOf(one), !one.isOuter);
   const saved = stored.flatMap(([one, isEarlier]) => (isEarlier && !isHandled(one) ? [] : one));
@@ -79,7 +80,11 @@ export function failuresOf(
       }
       if (!hasUnsaved()) return;
       const lists = { failures: [...unsaved], forgotten: [...toForget] };
-      const value = { ...roundOf(stateOf(handle)), ...lists, overtakers: newOvertakers.splice(0) };
+      const value = {
+        ...roundOf(stateOf(execution)),
+        ...lists,
+        overtakers: newOvertakers.splice(0),
+      };
       await journal.save(segmentName("failures", segments.count), JSON.stringify({ value }));
       segments.count += 1;
       saved.push(...unsaved.splice(0, value.failures.length));

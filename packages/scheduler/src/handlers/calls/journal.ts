@@ -19,8 +19,9 @@ import type { JobRecord } from "../../model/records.ts";
 import { storedName } from "../../model/stored-names.ts";
 import { rethrowUnstorable } from "../../stores/encoding-errors.ts";
 import type { JobDataEntry } from "../../stores/job-data.ts";
-import { type AttemptHandle, fatal, leaseLost, stateOf } from "../attempt/attempt.ts";
-import { duringOutage } from "../attempt/outage.ts";
+import { fatal, leaseLost } from "../execution/errors.ts";
+import { type Execution, stateOf } from "../execution/execution.ts";
+import { duringOutage } from "../execution/outage.ts";
 
 const MAX_CALLS = 1_000;
 /** Bounds the results of all steps of a Job, because each replay loads them. */
@@ -63,11 +64,9 @@ export interface CallJournal extends Journal {
   readonly repeat: number;
 }
 
-export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
-  const { store } = handle.runtime;
-  const stored = await duringOutage(handle, () =>
-    store.jobData.read(handle.attempt.record, "step"),
-  );
+export async function loadJournal(execution: Execution): Promise<Journal> {
+  const { store } = execution.runtime;
+  const stored = await duringOutage(execution, () => store.jobData.read(execution.record, "step"));
   const entries = new Map<string, Entry>();
   const calls = new Set<string>();
   const earlier: StoredCall[] = [];
@@ -112,9 +111,9 @@ export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
     },
     async save(name, json, fields = {}, write = undefined) {
       const entry = { ...JSON.parse(json), ...fields };
-      await saveEntry(handle, { kind: "step", name, value: JSON.stringify(entry) }, write);
+      await saveEntry(execution, { kind: "step", name, value: JSON.stringify(entry) }, write);
       if (fields.origin) noteSuccess(name, entry, fields.origin);
-      if (fields.position) handle.hasProgressed = true;
+      if (fields.position) execution.hasProgressed = true;
       // Cache only entries without a position, which later calls look up. An outcome is not read
       // again.
       if (!fields.position)
@@ -124,7 +123,7 @@ export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
 }
 
 export function callJournalOf(
-  handle: AttemptHandle,
+  execution: Execution,
   journal: Journal,
   call: string,
   origin: Origin,
@@ -132,7 +131,7 @@ export function callJournalOf(
 ): CallJournal {
   const save: Journal["save"] = (name, json, fields, write) => {
     const bookkeeping = name !== call && {
-      ...roundOf(stateOf(handle)),
+      ...roundOf(stateOf(execution)),
       origin: { ...origin, call },
     };
     return journal.save(name, json, { ...fields, origin, ...bookkeeping }, write);
@@ -176,16 +175,16 @@ export function dueTime(
  * after a version conflict, since a deadline or cancellation changes the version but not the lease.
  */
 export async function saveEntry(
-  handle: AttemptHandle,
+  execution: Execution,
   given: Omit<JobDataEntry, "at"> & { readonly at?: Instant },
-  write: WriteEntry = (...entry) => handle.runtime.store.jobData.writeStep(...entry),
+  write: WriteEntry = (...entry) => execution.runtime.store.jobData.writeStep(...entry),
 ): Promise<void> {
-  const { store } = handle.runtime;
+  const { store } = execution.runtime;
   const entry = { at: store.now(), ...given };
-  let { record } = handle.attempt;
+  let { record } = execution;
   const refuse = rethrowUnstorable("a step's name, result or error");
-  while (!(await duringOutage(handle, () => write(record, entry)).catch(refuse))) {
-    const [stored] = await duringOutage(handle, () => store.loadJobs([record]));
+  while (!(await duringOutage(execution, () => write(record, entry)).catch(refuse))) {
+    const [stored] = await duringOutage(execution, () => store.loadJobs([record]));
     const isOwn =
       stored !== undefined &&
       stored.version > record.version &&

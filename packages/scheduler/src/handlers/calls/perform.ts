@@ -13,8 +13,9 @@ import {
 import type { Position, StoredCall } from "../../model/journal-entries.ts";
 import { inScope, unseen } from "../../model/neutral-context.ts";
 import { realTimers } from "../../model/real-timers.ts";
-import { isFatal, SNOOZE, stateOf } from "../attempt/attempt.ts";
-import { rateLimitOf } from "../attempt/rate-limit.ts";
+import { isFatal, SNOOZE } from "../execution/errors.ts";
+import { type Execution, signalOf, stateOf, type Unmet } from "../execution/execution.ts";
+import { rateLimitOf } from "../execution/rate-limit.ts";
 import { callsIn, isInLoser, isRace, plainAwaitsIn, racesOf, useOf } from "./awaits.ts";
 import { type Call, type CallControl, type Condition, RANK, type Ready } from "./call.ts";
 import {
@@ -73,7 +74,7 @@ export function begin(state: CallState, call: Call): Promise<unknown> {
     if (call.key !== undefined || (call.mayWait && isLoser)) return earlier.promise;
     throw new PermanentError(`${step} is used twice: give each step its own name, or a key`);
   }
-  if (state.isCompleting()) throw new Error(`${step} follows complete: move it before`);
+  if (state.execution.completing) throw new Error(`${step} follows complete: move it before`);
   let settle: Settle;
   const executor = (...functions: Settle): void => {
     settle = functions;
@@ -121,7 +122,7 @@ async function perform(
     };
   } catch (error) {
     if (error === SNOOZE && isSnoozeAWait(state, item)) {
-      const unmet = state.takeSnooze();
+      const unmet = takeSnooze(state.execution);
       await untilMet(state, item, { since: 0, check: async () => unmet });
     }
     const wasNotStored = item.position !== undefined && !item.isReplayed && call.kind === "step";
@@ -181,7 +182,7 @@ async function resultOf(state: CallState, item: PendingCall): Promise<unknown> {
     if (detour) throw detour;
   }
   const history = { isFinal: failures.isFinal, repeat: failures.repeatOf(call) };
-  const own = callJournalOf(state.handle, journal, call.stored, item.origin, history);
+  const own = callJournalOf(state.execution, journal, call.stored, item.origin, history);
   const found = replayed ?? (await call.open(own, mayBeInLoser(state, item)));
   if ("read" in found) {
     Object.assign(item, { state: "ending", position: found.position, isReplayed: true });
@@ -252,8 +253,8 @@ const whenAwaited = ({ run }: Ready): Condition => ({
  * Whether to leave this step to another worker, because this one drains. A handler without a
  * finished step continues here, because the other worker would repeat all its work.
  */
-const mustHandOver = ({ handle, loop, phase }: CallState, item: PendingCall): boolean =>
-  handle.drain.hasBegun() &&
+const mustHandOver = ({ execution, loop, phase }: CallState, item: PendingCall): boolean =>
+  execution.worker.isStopped &&
   loop.last !== undefined &&
   item.call.kind === "step" &&
   !item.origin.isNested &&
@@ -267,15 +268,15 @@ const mustHandOver = ({ handle, loop, phase }: CallState, item: PendingCall): bo
 const handOverOf = (state: CallState): Condition => ({
   since: 0,
   async check({ now }) {
-    if (workingOf(state).length === 0) state.handle.drain.interrupt();
+    if (workingOf(state).length === 0) state.execution.worker.interrupt(state.execution);
     return { until: now };
   },
 });
 
 async function load(state: CallState): Promise<Journal> {
-  const { handle, outcomes } = state;
-  const journal = await loadJournal(handle);
-  const failures = failuresOf(handle, journal, (error) => fail(state, error));
+  const { execution, outcomes } = state;
+  const journal = await loadJournal(execution);
+  const failures = failuresOf(execution, journal, (error) => fail(state, error));
   for (const one of [...journal.calls, ...failures.calls, ...failures.overtakers])
     if (!one.isNested) outcomes.unmade.add(one);
   const lastOrder = Math.max(journal.lastOrder, failures.lastOrder);
@@ -297,8 +298,8 @@ async function saveFailures(state: CallState): Promise<void> {
  * Returns the attempt's signal, and stops promise tracking on abort, since the handler may never
  * end.
  */
-function watchAbort({ handle, watcher }: CallState): AbortSignal {
-  const signal = handle.signal();
+function watchAbort({ execution, watcher }: CallState): AbortSignal {
+  const signal = signalOf(execution);
   signal.addEventListener("abort", () => {
     markHandled(watcher.graph);
     watcher.close();
@@ -314,6 +315,12 @@ function isSnoozeAWait(state: CallState, item: PendingCall): boolean {
   if (state.loop.interrupted) return false;
   const hasOthers = pendingOf(state).some((other) => other !== item && other.call.mayWait);
   return useOf(item.node) === "dropped" || (hasOthers && state.phase === "running");
+}
+
+/** Cancels the snooze that a step has returned, and returns it as a time to wait for instead. */
+function takeSnooze({ snooze, runtime }: Execution): Unmet {
+  if (snooze !== undefined) snooze.status = "taken";
+  return snooze ?? { until: runtime.store.now() };
 }
 
 function untilMet(state: CallState, item: PendingCall, condition: Condition): Promise<Ready> {
@@ -347,7 +354,7 @@ function controlOf(state: CallState, item: PendingCall): CallControl {
       error !== SNOOZE &&
       !(isFatal(error) || rateLimitOf(error) || hasGotSuspension(state, item)) &&
       !state.outcomes.signal?.aborted &&
-      !state.isCompleting(),
+      !state.execution.completing,
     retry(error, condition) {
       (item.scope as Scope).isRetried = true;
       state.outcomes.failures?.forgetNested(error);
@@ -370,12 +377,12 @@ function hasGotSuspension({ loop }: CallState, item: PendingCall): boolean {
 }
 
 /** Assigns the outcome of a call its sequence number and timing, unless it has them already. */
-function end({ handle, outcomes, watcher: { graph } }: CallState, item: PendingCall): Position {
+function end({ execution, outcomes, watcher: { graph } }: CallState, item: PendingCall): Position {
   item.state = "ending";
   if (item.position !== undefined) return item.position;
   // An incomplete graph may miss a promise that the handler awaits.
   const isIdle = graph.isComplete && plainAwaitsIn(graph).length === 0;
-  const timing = { ...roundOf(stateOf(handle)), isIdle };
+  const timing = { ...roundOf(stateOf(execution)), isIdle };
   item.position = { order: ++outcomes.lastOrder, timing };
   return item.position;
 }

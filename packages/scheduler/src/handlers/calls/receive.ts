@@ -9,9 +9,10 @@ import { NO_TIMEOUT } from "../../model/waits.ts";
 import { deadlineNameOf, type Message } from "../../stores/waits.ts";
 import { duration, durationMs } from "../../validation/durations.ts";
 import { anyValue, check } from "../../validation/input.ts";
-import { type AttemptHandle, asPermanent, stateOf } from "../attempt/attempt.ts";
-import { messageParser, type ParseMessage } from "../attempt/contracts.ts";
-import { currentTime, duringOutage } from "../attempt/outage.ts";
+import { messageParser, type ParseMessage } from "../execution/contracts.ts";
+import { asPermanent } from "../execution/errors.ts";
+import { type Execution, stateOf } from "../execution/execution.ts";
+import { currentTime, duringOutage } from "../execution/outage.ts";
 import {
   type Call,
   type CallControl,
@@ -28,7 +29,7 @@ const optionsShape = /* @__PURE__ */ mapOf({ timeoutSeconds: duration }, { key: 
 
 /** What the calls of `receive` in one execution of a handler share. */
 export interface Receiver {
-  readonly handle: AttemptHandle;
+  readonly execution: Execution;
   /** The oldest unread message of each name. */
   oldest(poll: Poll): Promise<ReadonlyMap<string, { sentAt: Instant; rank: number }>>;
   /**
@@ -39,21 +40,19 @@ export interface Receiver {
   readonly ends: Map<string, Map<string, Instant>>;
 }
 
-export function receiverOf(handle: AttemptHandle): Receiver {
-  const { store } = handle.runtime;
+export function receiverOf(execution: Execution): Receiver {
+  const { store } = execution.runtime;
   let isWatched = false;
   return {
-    handle,
+    execution,
     oldest: perPoll(async () => {
-      const all = await duringOutage(handle, () =>
-        store.mailbox.unread(handle.attempt.record, true),
-      );
+      const all = await duringOutage(execution, () => store.mailbox.unread(execution.record, true));
       const ranked = all.map(({ name, sentAt }, rank) => [name, { sentAt, rank }] as const);
       return new Map(ranked.reverse());
     }),
     async watch() {
       if (isWatched) return;
-      await duringOutage(handle, () => store.waits.watch(handle.attempt.record));
+      await duringOutage(execution, () => store.waits.watch(execution.record));
       isWatched = true;
     },
     ends: new Map(),
@@ -69,7 +68,7 @@ export function receiveCall(
   checkCallName("call of receive", name, options);
   const { key } = options;
   const stored = callName("message", name, key);
-  const parse = messageParser(receiver.handle, name);
+  const parse = messageParser(receiver.execution, name);
   return {
     kind: "message",
     name,
@@ -80,7 +79,7 @@ export function receiveCall(
       const entry = journal.get(stored);
       const hasTimedOut = entry !== undefined && isTimeout(stored, entry);
       const restartCount = entry?.position.timing?.restartCount ?? 0;
-      const wasRetried = hasTimedOut && restartCount < budgetOf(stateOf(receiver.handle));
+      const wasRetried = hasTimedOut && restartCount < budgetOf(stateOf(receiver.execution));
       if (entry && (!wasRetried || journal.isFinal(entry.position.order))) {
         const value = decodeValue(entry);
         const read = () => (parse && !hasTimedOut ? parse(value) : value);
@@ -90,7 +89,7 @@ export function receiveCall(
         const checkOptions = (): void => check(options, optionsShape, "invalid options");
         await asPermanent(`receive ${quote(name)}`, checkOptions);
       }
-      const now = await currentTime(receiver.handle);
+      const now = await currentTime(receiver.execution);
       const timedOutIn = entry && restartCount;
       return conditionOf(receiver, journal, { name, stored, options, now, parse, timedOutIn });
     },
@@ -109,8 +108,8 @@ interface Receiving {
 
 function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Condition {
   const { name, stored, options, now, parse, timedOutIn } = given;
-  const { handle } = receiver;
-  const { waits } = handle.runtime.store;
+  const { execution } = receiver;
+  const { waits } = execution.runtime.store;
   const timeout = (): Instant => Math.min(now + durationMs(options.timeoutSeconds), NO_TIMEOUT);
   const due = dueTime(journal, stored, now, timeout, timedOutIn);
   const { at: until, since } = due;
@@ -124,7 +123,7 @@ function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Co
    */
   const publishDeadline = (): Promise<void> => {
     const at = ends.size === 0 ? NO_TIMEOUT : Math.max(...ends.values());
-    return saveEntry(handle, { kind: "outcome", name: deadlineNameOf(name), value: "{}", at });
+    return saveEntry(execution, { kind: "outcome", name: deadlineNameOf(name), value: "{}", at });
   };
   const timeOut = async ({ end }: CallControl): Promise<undefined> => {
     await journal.save(stored, "{}", { position: end() });
@@ -132,7 +131,7 @@ function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Co
     return undefined;
   };
   const readOldest = (): Promise<Message | undefined> =>
-    duringOutage(handle, () => waits.oldestUnread(handle.attempt.record, name));
+    duringOutage(execution, () => waits.oldestUnread(execution.record, name));
   const read = async ({ end }: CallControl): Promise<unknown> => {
     const position = end();
     const message = await readOldest();

@@ -5,7 +5,7 @@ import { quote } from "@mesh/input";
 import type { Origin, StoredCall } from "../../model/journal-entries.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import { storedName } from "../../model/stored-names.ts";
-import { fatal } from "../attempt/attempt.ts";
+import { fatal } from "../execution/errors.ts";
 import { callsIn, plainAwaitsIn, racesOf } from "./awaits.ts";
 import type { Call } from "./call.ts";
 import { type CallState, type PendingCall, pendingOf } from "./call-state.ts";

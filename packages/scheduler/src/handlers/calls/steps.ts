@@ -7,8 +7,8 @@ import { callName, type Entry, withLosses } from "../../model/journal-entries.ts
 import { decodeOutcome, encodeOutcome } from "../../model/values.ts";
 import { duration, oneStart, startAtOf } from "../../validation/durations.ts";
 import { anyValue, check } from "../../validation/input.ts";
-import { fatal, SNOOZE } from "../attempt/attempt.ts";
-import { currentTime } from "../attempt/outage.ts";
+import { fatal, SNOOZE } from "../execution/errors.ts";
+import { currentTime } from "../execution/outage.ts";
 import { type Call, type Condition, checkCallName, RANK, type Ready } from "./call.ts";
 import type { CallState } from "./call-state.ts";
 import { dueTime } from "./journal.ts";
@@ -18,7 +18,7 @@ const MAX_STEP_BYTES = 8 * 2 ** 20;
 
 /** The call for `step`. It runs `body` when that is due: after a delay, and after each backoff. */
 export function stepCall(
-  { handle, isCompleting }: CallState,
+  { execution }: CallState,
   name: string,
   body: (context: StepContext) => unknown,
   options: StepOptions = {},
@@ -49,11 +49,13 @@ export function stepCall(
       const entry = journal.get(stored);
       if (entry) return { position: entry.position, read: () => resultOf(entry) };
       checkOptions(name, options, [optionsShape, usesAllDelays]);
-      const tries = hasRetries(options) ? retriesOf(handle, journal, stored, options) : undefined;
+      const tries = hasRetries(options)
+        ? retriesOf(execution, journal, stored, options)
+        : undefined;
       const run: Ready["run"] = async (control) => {
         let value: unknown;
         try {
-          value = await runOnce(handle, control, { name, body, options });
+          value = await runOnce(execution, control, { name, body, options });
         } catch (error) {
           const next = tries && control.isOwnFailure(error) && (await tries.countFailure(error));
           if (!next) throw error;
@@ -65,11 +67,11 @@ export function stepCall(
         const fields = { position: control.end() };
         // After `complete`, store no step: the handler's transaction decides whether this work
         // counts.
-        if (!isCompleting()) await journal.save(stored, json, fields);
+        if (!execution.completing) await journal.save(stored, json, fields);
         return resultOf(decodeOutcome(json));
       };
       if (tries?.next) return whenDue(tries.next, run);
-      const now = await currentTime(handle);
+      const now = await currentTime(execution);
       const due = dueTime(journal, stored, now, () => requestedStart(name, options, now));
       // Only a step without a delay runs at once. An overdue one is still checked, so it can lose a
       // race.

@@ -9,9 +9,10 @@ import { type Tries, triesName } from "../../model/journal-entries.ts";
 import { headlineOf } from "../../model/thrown.ts";
 import { systemClock } from "../../runtime/clock.ts";
 import { durationMs } from "../../validation/durations.ts";
-import { type AttemptHandle, fatal, stateOf } from "../attempt/attempt.ts";
-import { currentTime } from "../attempt/outage.ts";
-import { retryAfterMsOf } from "../attempt/retry-after.ts";
+import { fatal } from "../execution/errors.ts";
+import { type Execution, signalOf, stateOf } from "../execution/execution.ts";
+import { currentTime } from "../execution/outage.ts";
+import { retryAfterMsOf } from "../execution/retry-after.ts";
 import type { CallControl } from "./call.ts";
 import type { CallJournal } from "./journal.ts";
 
@@ -33,7 +34,7 @@ interface Step {
 
 /** Runs the function of a step. Only one with a timeout gets an argument. */
 export async function runOnce(
-  handle: AttemptHandle,
+  execution: Execution,
   control: CallControl,
   { name, body, options: { timeoutSeconds } }: Step,
 ): Promise<unknown> {
@@ -42,7 +43,7 @@ export async function runOnce(
   if (timeoutSeconds <= 0) throw error;
   const timeout = new AbortController();
   const cancel = systemClock.after(durationMs(timeoutSeconds), () => timeout.abort(error));
-  const signal = AbortSignal.any([timeout.signal, handle.signal()]);
+  const signal = AbortSignal.any([timeout.signal, signalOf(execution)]);
   return control.enter(() => body({ signal }), timeout.signal).finally(cancel);
 }
 
@@ -55,25 +56,25 @@ export interface Retries {
 }
 
 export function retriesOf(
-  handle: AttemptHandle,
+  execution: Execution,
   journal: CallJournal,
   step: string,
   { backoff, backoffLimit }: StepOptions,
 ): Retries {
   const name = triesName(step);
-  let tries = triesSoFar(handle, journal, step, name);
+  let tries = triesSoFar(execution, journal, step, name);
   return {
     next: nextOf(tries),
     async countFailure(error) {
       const failures = tries.failures + 1;
       try {
-        const at = await currentTime(handle);
+        const at = await currentTime(execution);
         const retry = nextRetry(
           { backoff, backoffLimit },
           {
             failures,
             now: at,
-            seed: `${handle.attempt.record.id}/${step}`,
+            seed: `${execution.record.id}/${step}`,
             retryAfterMs: retryAfterMsOf(error),
             isPermanent: isPermanentError(error),
           },
@@ -96,17 +97,12 @@ export function retriesOf(
  * The tries that count towards this call. A step that has used up its tries starts afresh when it
  * runs again, unless its error was lost with a worker: then only its last try is repeated.
  */
-function triesSoFar(
-  handle: AttemptHandle,
-  journal: CallJournal,
-  step: string,
-  name: string,
-): Tries {
+function triesSoFar(execution: Execution, journal: CallJournal, step: string, name: string): Tries {
   const { repeat } = journal;
   const { value, restartCount = 0, snoozes = 0 } = journal.get(name) ?? {};
   const stored = value as Tries | undefined;
   if (stored !== undefined && nextOf(stored)) return { ...stored, repeat };
-  if (stored?.repeat !== repeat || !isCurrentRound(stateOf(handle), { restartCount, snoozes }))
+  if (stored?.repeat !== repeat || !isCurrentRound(stateOf(execution), { restartCount, snoozes }))
     return { step, repeat, failures: 0, latest: [] };
   return { ...stored, failures: stored.failures - 1, latest: stored.latest.slice(0, -1) };
 }

@@ -8,30 +8,31 @@ import type { WorkDefinition } from "../../model/handler.ts";
 import { headlineOf } from "../../model/thrown.ts";
 import { encodeOutcome, errorOf, MAX_RESULT_BYTES } from "../../model/values.ts";
 import { messageSchemaOf, parseValue } from "../../validation/schema.ts";
-import { type AttemptHandle, fatal, SNOOZE } from "./attempt.ts";
+import { fatal, SNOOZE } from "./errors.ts";
+import type { Execution } from "./execution.ts";
 
-export const definitionOf = ({ runtime, attempt }: AttemptHandle): WorkDefinition | undefined =>
-  runtime.definitions?.definitionOf(attempt.record.work);
+export const definitionOf = ({ runtime, record }: Execution): WorkDefinition | undefined =>
+  runtime.definitions?.definitionOf(record.work);
 
 const invalid = (message: string): Error => typeError("invalidArgument", message);
 
 /** The stored form of a Job's result. One that cannot be stored is an error for its reader. */
-export const encodeResult = (handle: AttemptHandle, value: unknown): string =>
-  reported(handle, encodeOutcome(value, { maxBytes: MAX_RESULT_BYTES }));
+export const encodeResult = (execution: Execution, value: unknown): string =>
+  reported(execution, encodeOutcome(value, { maxBytes: MAX_RESULT_BYTES }));
 
 /**
  * Validates and encodes a handler's result. Returns undefined if there is no result schema. It
  * never rejects: the work is done, so an invalid result is recorded as one that was not stored.
  */
-export function parseResult(handle: AttemptHandle, value: unknown): Promise<string> | undefined {
-  const schema = definitionOf(handle)?.result;
+export function parseResult(execution: Execution, value: unknown): Promise<string> | undefined {
+  const schema = definitionOf(execution)?.result;
   if (schema === undefined || value === SNOOZE) return undefined;
-  const subject = { work: handle.attempt.record.work, field: "result", value };
+  const subject = { work: execution.record.work, field: "result", value };
   const parse = async (): Promise<unknown> => parseValue(schema, subject, invalid);
   return parse().then(
-    (parsed) => encodeResult(handle, parsed),
+    (parsed) => encodeResult(execution, parsed),
     (error: unknown) =>
-      reported(handle, JSON.stringify({ error: headlineOf(error).message.slice(0, 1_000) })),
+      reported(execution, JSON.stringify({ error: headlineOf(error).message.slice(0, 1_000) })),
   );
 }
 
@@ -39,12 +40,12 @@ export function parseResult(handle: AttemptHandle, value: unknown): Promise<stri
  * Emits a problem for a definition's result that is not stored. A plain function often returns
  * what its last call did, such as a `Response`, which is no mistake.
  */
-function reported(handle: AttemptHandle, json: string): string {
+function reported(execution: Execution, json: string): string {
   const error = errorOf(json);
-  if (error === undefined || definitionOf(handle) === undefined) return json;
-  const { runtime, attempt } = handle;
-  const message = `${attempt.record.id} succeeded, but its result was not stored: ${error}`;
-  runtime.emit(jobEvent("job.problem", attempt.record, { at: runtime.store.now(), message }));
+  if (error === undefined || definitionOf(execution) === undefined) return json;
+  const { runtime, record } = execution;
+  const message = `${record.id} succeeded, but its result was not stored: ${error}`;
+  runtime.emit(jobEvent("job.problem", record, { at: runtime.store.now(), message }));
   return json;
 }
 
@@ -53,13 +54,13 @@ function reported(handle: AttemptHandle, json: string): string {
  * invalid. The schema must be synchronous, because neither call can await it.
  */
 export function parseNow(
-  handle: AttemptHandle,
+  execution: Execution,
   field: "progress" | "result",
   value: unknown,
 ): unknown {
-  const schema = definitionOf(handle)?.[field];
+  const schema = definitionOf(execution)?.[field];
   if (schema === undefined) return value;
-  const { work } = handle.attempt.record;
+  const { work } = execution.record;
   const output = parseValue(schema, { work, field, value }, invalid);
   if (!(output instanceof Promise)) return output;
   output.catch(() => {});
@@ -74,13 +75,13 @@ export type ParseMessage = (value: unknown) => Promise<unknown>;
  * The validator for messages with this name, or undefined if the definition has no `messages`.
  * Throws if `messages` lacks the name.
  */
-export function messageParser(handle: AttemptHandle, name: string): ParseMessage | undefined {
-  const { work } = handle.attempt.record;
+export function messageParser(execution: Execution, name: string): ParseMessage | undefined {
+  const { work } = execution.record;
   const call = `receive ${quote(name)}`;
   const unknown = (message: string): Error => new PermanentError(`${call}: ${message}`);
   // The attempt is retried, because a newer worker may accept the message.
   const fix = `if no worker will accept it, call retry(id, { discardMessage: ${quote(name)} })`;
   const refuse = (message: string): Error => fatal(new Error(`${call}: ${message}; ${fix}`));
-  const schema = messageSchemaOf(definitionOf(handle), work, name, unknown);
+  const schema = messageSchemaOf(definitionOf(execution), work, name, unknown);
   return schema && (async (value) => parseValue(schema, { work, field: "message", value }, refuse));
 }

@@ -1,11 +1,10 @@
 import { quote } from "@mesh/input";
 import { typeError } from "../../model/errors.ts";
-import type { JobContext } from "../../model/handler.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
 import { describeRefusal, encodeOrRefuse } from "../../model/values.ts";
 import { escapeNonAscii, isEncodingError } from "../../stores/encoding-errors.ts";
 import { logOf, type StoredLine, type StoredLog } from "../../stores/job-data.ts";
-import type { AttemptHandle } from "./attempt.ts";
+import type { Execution, Reporter } from "./execution.ts";
 import { warn } from "./warnings.ts";
 
 const FLUSH_MS = 250;
@@ -13,19 +12,8 @@ const MAX_PROGRESS_BYTES = 4 * 1024;
 const MAX_LINES = 200;
 const MAX_LINE_LENGTH = 1_000;
 
-/**
- * Stores the progress and log of one attempt: the first call at once, and later ones in batches.
- */
-export interface Reporter extends Pick<JobContext, "progress" | "log"> {
-  /** Logs the line unless the Job's log has it already. */
-  logOnce(text: string): void;
-  /** Writes what is still unsaved, and stops the periodic writes. It never rejects. */
-  close(): Promise<void>;
-}
-
-export function reporterOf(handle: AttemptHandle, number: number): Reporter {
-  const { attempt } = handle;
-  const { store } = handle.runtime;
+export function createReporter(execution: Execution, number: number): Reporter {
+  const { store } = execution.runtime;
   const data = store.jobData;
   const own: StoredLog = { lines: [], dropped: 0 };
   const unsaved = new Set<"progress" | "log">();
@@ -37,7 +25,7 @@ export function reporterOf(handle: AttemptHandle, number: number): Reporter {
   let isClosed = false;
 
   const wholeLog = async (): Promise<string> => {
-    earlier ??= logOf((await data.read(attempt.record, "log")).filter(({ name }) => name === ""));
+    earlier ??= logOf((await data.read(execution.record, "log")).filter(({ name }) => name === ""));
     // A handler that resumes after a wait repeats its warnings, so drop those already in the log.
     const isRepeat = ({ text }: StoredLine): boolean | undefined =>
       warnings.has(text) && earlier?.lines.some((line) => line.text === text);
@@ -49,7 +37,7 @@ export function reporterOf(handle: AttemptHandle, number: number): Reporter {
     for (const kind of [...unsaved]) {
       unsaved.delete(kind);
       const save = (value: string): Promise<void> =>
-        data.writeReport(attempt.record, { kind, name: "", value, at: store.now() });
+        data.writeReport(execution.record, { kind, name: "", value, at: store.now() });
       try {
         const value = kind === "log" ? await wholeLog() : progress;
         await save(value).catch((error: unknown) => {
@@ -84,7 +72,7 @@ export function reporterOf(handle: AttemptHandle, number: number): Reporter {
         const text = `progress cannot be stored: ${describeRefusal(json)}`;
         if (json.isTooLarge) throw typeError("invalidArgument", text);
         // A percentage of zero rows is `NaN`, which is no reason to fail the work.
-        return warn(handle, "valueNotStored", text);
+        return warn(execution, "valueNotStored", text);
       }
       progress = json;
       changed("progress");
@@ -103,7 +91,7 @@ export function reporterOf(handle: AttemptHandle, number: number): Reporter {
       if (!warnings.has(text)) this.log(text);
       warnings.add(text);
       // Write a warning after success at once, because no later attempt will write this log.
-      if (isClosed && handle.hasSucceeded) void this.close();
+      if (isClosed && execution.handlerStatus === "succeeded") void this.close();
     },
     close() {
       isClosed = true;

@@ -1,5 +1,5 @@
 import { jobEvent } from "../../model/events.ts";
-import type { AttemptHandle } from "./attempt.ts";
+import type { Execution } from "./execution.ts";
 
 /**
  * The most warnings that a scheduler remembers to avoid repeats. Beyond that it forgets them all.
@@ -13,11 +13,11 @@ const reported = /* @__PURE__ */ new WeakMap<object, Set<string>>();
  * Warns of a mistake in a handler. It is written to the Job's log, and emitted as an event only
  * once per handler, `code` and `subject`.
  */
-export function warn(handle: AttemptHandle, code: string, text: string, subject = ""): void {
-  const { emit, store } = handle.runtime;
-  const { record } = handle.attempt;
+export function warn(execution: Execution, code: string, text: string, subject = ""): void {
+  const { emit, store } = execution.runtime;
+  const { record } = execution;
   const key = JSON.stringify([record.work, code, subject]);
-  handle.tools?.logOnce(`warning: ${text}`);
+  execution.reporter?.logOnce(`warning: ${text}`);
   const known = reported.get(emit) ?? new Set();
   if (known.has(key)) return;
   reported.set(emit, known.size < MAX_REMEMBERED ? known.add(key) : new Set([key]));

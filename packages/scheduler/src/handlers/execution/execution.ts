@@ -1,0 +1,137 @@
+// An *attempt* is stored, and survives snoozes and waits. An *execution* is one invocation of the
+// handler, so an attempt has one execution, and one more each time that it resumes.
+
+import type { Instant } from "@mesh/input";
+import type { JobWaitFor } from "@mesh/jobs";
+import type { AttemptEnding } from "../../jobs/transitions.ts";
+import type { JobContext, StepContext, StepOptions } from "../../model/handler.ts";
+import type { HandlerContext } from "../../model/handler-context.ts";
+import { readJob, type WorkSpec, type WorkState } from "../../model/job-state.ts";
+import type { JobRecord, JobWrite } from "../../model/records.ts";
+import type { Runtime } from "../../runtime/context.ts";
+import type { RateLimit } from "./rate-limit.ts";
+
+/**
+ * How far an execution has come. It passes through the stages in this order, and may skip some:
+ *
+ * 1. `running`: the handler runs, or its steps and its log are being closed.
+ * 2. `failing`: the handler has failed and its failed steps are being forgotten, so a shutdown no
+ *    longer interrupts it.
+ * 3. `awaitingHook`: its ending is known. It keeps its slot and lease until `onError` returns.
+ * 4. `awaitingSuccessor`: it keeps its slot while the Job that will take it over is being reserved.
+ * 5. `storing`: it has given up its slot, and its ending is being stored.
+ */
+export type Stage = "running" | "failing" | "awaitingHook" | "awaitingSuccessor" | "storing";
+
+/** One invocation of a handler. The worker creates it, with all fields, in `startExecution`. */
+export interface Execution {
+  readonly runtime: Runtime;
+  readonly worker: Supervisor;
+  /** The worker replaces the record when the Job changes. */
+  record: JobRecord;
+  readonly spec: WorkSpec;
+  stage: Stage;
+  /**
+   * `closing` lasts from the handler's end until its steps and its log are stored. The status is
+   * independent of `stage`, because a handler that the worker has abandoned runs on.
+   */
+  handlerStatus: "running" | "closing" | "succeeded" | "failed";
+  /** Created when the signal is first read. */
+  controller: AbortController | undefined;
+  abortReason: Error | undefined;
+  /** Tracks what the handler awaits, from just before it starts. */
+  watcher: { enter<T>(body: () => T): T; close(): void } | undefined;
+  /** `steps` and `reporter` are created together, when the handler first needs one of them. */
+  steps: Steps | undefined;
+  reporter: Reporter | undefined;
+  /** The handler's last call of `snooze`. */
+  snooze: Snooze | undefined;
+  /** Set once the handler has called `complete`. Resolves to its write, unless that failed. */
+  completing: Promise<JobWrite | undefined> | undefined;
+  /** Whether this execution has stored the outcome of a step or a wait. */
+  hasProgressed: boolean;
+}
+
+/** What an execution needs from its worker. */
+export interface Supervisor {
+  /** Whether the worker is stopping, and lets its executions end. */
+  readonly isStopped: boolean;
+  /** Aborts the execution as a shutdown does, so that another worker continues the Job. */
+  interrupt(execution: Execution): void;
+  /** Stores the pause of a `RateLimitError`, and resolves with whether it could. */
+  pauseFor(record: JobRecord, limit: RateLimit): Promise<boolean>;
+  /** Called once, never synchronously, when the handler has ended and its steps are stored. */
+  onHandlerEnd(execution: Execution, ending: AttemptEnding): void;
+}
+
+/** The steps and waits of an execution. `handlers/calls` implements them. */
+export interface Steps extends Pick<HandlerContext, "children" | "receive"> {
+  step(name: string, run: (context: StepContext) => unknown, options?: StepOptions): Promise<never>;
+  /**
+   * Whether a wait or a `fatal` error has interrupted the handler. Every further call then throws,
+   * so that a `catch` block cannot run a step.
+   */
+  isSuspended(): boolean;
+  /**
+   * The rejected promise that a call returns while the handler is suspended. If the handler keeps
+   * catching the rejection, its execution is ended.
+   */
+  refuse(): Promise<never>;
+  /** Whether the handler is suspended, or a step has returned a snooze. */
+  hasSnoozed(): boolean;
+  /**
+   * Called when the handler has ended. Runs the waits that it left pending, unless it failed, waits
+   * for its running steps, and stores the caught errors that a replay needs.
+   */
+  close(failure: { readonly error?: unknown } | undefined): Promise<{
+    /** What the Job waits for. */
+    readonly unmet?: readonly Unmet[] | undefined;
+    /** An error that fails the attempt even if the handler has returned normally. */
+    readonly lateError?: unknown;
+  }>;
+}
+
+/** Stores the progress and log of an execution: the first call at once, later ones in batches. */
+export interface Reporter extends Pick<JobContext, "progress" | "log"> {
+  /** Logs the line unless the Job's log has it already. */
+  logOnce(text: string): void;
+  /** Writes what is still unsaved, and stops the periodic writes. It never rejects. */
+  close(): Promise<void>;
+}
+
+/** A condition that the Job waits for. */
+export interface Unmet {
+  /** The latest time at which to check the condition again. */
+  readonly until: Instant;
+  /** The message or children that can meet the condition before `until`. */
+  readonly wait?: JobWaitFor;
+  readonly reason?: string | undefined;
+  /** True for the handler's own call of `snooze`, which counts in `context.snoozes`. */
+  readonly isCounted?: boolean;
+}
+
+interface Snooze extends Unmet {
+  until: Instant;
+  readonly delayMs: number;
+  /**
+   * `stale` if `until` was read from a stale store clock, and must be computed again after a
+   * refresh. `taken` once a step has turned the snooze into a wait of its own.
+   */
+  status: "set" | "stale" | "taken";
+}
+
+/** Whether the execution's ending is known: its handler has ended, or was abandoned. */
+export const hasEnded = ({ stage }: Execution): boolean =>
+  stage !== "running" && stage !== "failing";
+
+export const stateOf = ({ record }: Execution): WorkState => readJob(record);
+
+/** The snooze that the handler has asked for, unless a step has taken it. */
+export const snoozeOf = ({ snooze }: Execution): Unmet | undefined =>
+  snooze?.status === "taken" ? undefined : snooze;
+
+export function signalOf(execution: Execution): AbortSignal {
+  execution.controller ??= new AbortController();
+  if (execution.abortReason !== undefined) execution.controller.abort(execution.abortReason);
+  return execution.controller.signal;
+}
