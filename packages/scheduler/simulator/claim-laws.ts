@@ -1,4 +1,4 @@
-import { groupBy, sumOf } from "../src/model/collections.ts";
+import { sumOf } from "../src/model/collections.ts";
 import { groupOf, type Law, NOTICE_MS, originOf, type Tally, valuesOf } from "./facts.ts";
 import type { Attempt, Journal, Span } from "./journal.ts";
 import { type Wait, waitsOf } from "./obstacles.ts";
@@ -120,7 +120,7 @@ const ofSameHandler = ({ attempts, attempt }: Wait): readonly Attempt[] =>
 
 function startsByGroup(journal: Journal, attempts: readonly Attempt[], { from, to }: Span) {
   const started = attempts.filter((one) => one.from > from && one.from < to);
-  return groupBy(started, (one) => groupOf(journal, one) ?? "");
+  return Map.groupBy(started, (one) => groupOf(journal, one) ?? "");
 }
 
 /** Decides whether the Job of an attempt certainly comes after one that waits in its group. */

@@ -1,5 +1,5 @@
 import type { EnqueuedJob } from "../src/index.ts";
-import { groupBy, sumOf } from "../src/model/collections.ts";
+import { sumOf } from "../src/model/collections.ts";
 import { ENDS, originOf, sentTo, startOf, valuesOf } from "./facts.ts";
 import { type Attempt, type Journal, type Request, runIdOf } from "./journal.ts";
 import { type Input, type Method, RETRY_AFTER_SECONDS, SNOOZE_SECONDS, START } from "./scenario.ts";
@@ -19,7 +19,7 @@ const REVIVALS: readonly Method[] = ["retry", "retryMany", "rerun"];
 export function* dueTimes(journal: Journal): Iterable<Due> {
   const endOf = endFinder(journal);
   const revivedAt = journal.calls.find(({ method }) => REVIVALS.includes(method))?.from ?? Infinity;
-  for (const own of groupBy(journal.attempts, ({ job, tag }) => `${job} ${tag}`).values()) {
+  for (const own of Map.groupBy(journal.attempts, ({ job, tag }) => `${job} ${tag}`).values()) {
     for (const [i, attempt] of own.entries()) {
       const earlier = own.slice(0, i);
       const { job } = originOf(journal, attempt.tag) ?? {};
@@ -50,7 +50,7 @@ export const skewOf = ({ faults }: Journal): number =>
 
 /** Finds when a Job ended for the last time, or `Infinity` if no process has reported that. */
 export function endFinder(journal: Journal): (runId: string) => number {
-  const ends = groupBy(
+  const ends = Map.groupBy(
     journal.events.filter(({ type }) => ENDS.test(type)),
     ({ namespace = "", jobId = "" }) => runIdOf(namespace, jobId),
   );

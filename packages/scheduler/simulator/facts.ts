@@ -6,7 +6,6 @@ import type {
   PauseOptions,
   SendOptions,
 } from "../src/index.ts";
-import { groupBy } from "../src/model/collections.ts";
 import {
   type Attempt,
   type Call,
@@ -34,7 +33,7 @@ export const ENDS = /^job\.(succeeded|failed|cancelled)$/;
 
 /** Each attempt with the next one that has the same key. */
 export function pairs(attempts: readonly Attempt[], keyOf: (attempt: Attempt) => string) {
-  return [...groupBy(attempts, keyOf).values()].flatMap((own) =>
+  return [...Map.groupBy(attempts, keyOf).values()].flatMap((own) =>
     own.slice(1).map((next, i) => [own[i] as Attempt, next] as const),
   );
 }

@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
 import { type FlowLimits, isCallError, isStoreError, type RunDueOptions } from "../src/index.ts";
-import { groupBy } from "../src/model/collections.ts";
 import { CLAIM_LAWS } from "./claim-laws.ts";
 import {
   delayOf,
@@ -156,7 +155,7 @@ function* repeats(journal: Journal, judged: Tally): Iterable<string> {
 /** A Job fails at most `backoffLimit` + 1 times. */
 function* retries(journal: Journal, judged: Tally): Iterable<string> {
   if (wasCalled(journal, "retry", "retryMany")) return;
-  for (const own of groupBy(journal.attempts, ({ job }) => job).values()) {
+  for (const own of Map.groupBy(journal.attempts, ({ job }) => job).values()) {
     const [{ runId, tag }] = own as [Attempt];
     const job = journal.requests.get(tag)?.job;
     if (job === undefined || valuesOf(journal, job, "failurePolicy").some(Boolean)) continue;
@@ -561,7 +560,7 @@ const isWaitingRun =
 /** `counts()` agrees with `jobs()`. */
 function* counts({ end }: Journal, judged: Tally): Iterable<string> {
   if (end === undefined) return;
-  const listed = groupBy(end.jobs, ({ work, status }) => `${work} ${status}`);
+  const listed = Map.groupBy(end.jobs, ({ work, status }) => `${work} ${status}`);
   for (const [work, byStatus] of Object.entries(end.counts)) {
     for (const [status, count] of Object.entries(byStatus)) {
       const length = listed.get(`${work} ${status}`)?.length ?? 0;

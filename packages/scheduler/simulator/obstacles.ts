@@ -1,5 +1,4 @@
 import type { FlowLimits } from "../src/index.ts";
-import { groupBy } from "../src/model/collections.ts";
 import { type Due, dueTimes, endFinder, skewOf } from "./due-times.ts";
 import { groupOf, keyOf, limitsOf, refusalsOf, scopeOfPause, shareQueue } from "./facts.ts";
 import { type Attempt, type Journal, type Request, runIdOf, type Span } from "./journal.ts";
@@ -113,7 +112,7 @@ function queueOf(journal: Journal, work: string): Queue {
         : [],
     );
   const groupsFull = new Map<string, readonly Span[]>();
-  for (const [group, own] of groupBy(attempts, (one) => groupOf(journal, one) ?? "")) {
+  for (const [group, own] of Map.groupBy(attempts, (one) => groupOf(journal, one) ?? "")) {
     if (group === "") {
       groupsFull.set(
         group,
@@ -166,7 +165,7 @@ function pausesOf(journal: Journal, works: readonly string[], group?: string): r
 function predecessorFinder(journal: Journal) {
   const { requests, children, attempts } = journal;
   const endOf = endFinder(journal);
-  const byTag = groupBy(attempts, ({ tag }) => tag);
+  const byTag = Map.groupBy(attempts, ({ tag }) => tag);
   const lives = [...requests, ...children].map(([tag, origin]) => {
     const { call, stored } = origin as Partial<Request>;
     const last = byTag.get(tag)?.at(-1);

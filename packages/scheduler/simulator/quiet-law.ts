@@ -1,4 +1,4 @@
-import { groupBy, sumOf } from "../src/model/collections.ts";
+import { sumOf } from "../src/model/collections.ts";
 import { definitionsOf, pollingParents, type Tally } from "./facts.ts";
 import type { Call, Journal, Request, Span, StoreCall } from "./journal.ts";
 import { disturbancesOf } from "./obstacles.ts";
@@ -81,7 +81,7 @@ function* excess(journal: Journal, span: Span, jobs: number): Iterable<string> {
 }
 
 const commonest = (calls: readonly StoreCall[]): string =>
-  [...groupBy(calls, ({ name }) => name)]
+  [...Map.groupBy(calls, ({ name }) => name)]
     .sort(([, a], [, b]) => b.length - a.length)
     .slice(0, 3)
     .map(([name, { length }]) => `${length} of ${name}`)

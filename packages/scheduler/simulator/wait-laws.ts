@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from "node:util";
-import { groupBy } from "../src/model/collections.ts";
 import {
   isNewMessage,
   type Law,
@@ -101,7 +100,7 @@ function* repeatedChildren(journal: Journal, judged: Tally): Iterable<string> {
 
 /** A wait has one outcome in all attempts. A message is read once, by the Job that it is for. */
 function* messages(journal: Journal, judged: Tally): Iterable<string> {
-  for (const own of groupBy(journal.attempts, ({ job }) => job).values()) {
+  for (const own of Map.groupBy(journal.attempts, ({ job }) => job).values()) {
     const first: unknown[] = [];
     for (const { runId, found = [] } of own) {
       for (const [i, value] of found.entries()) {

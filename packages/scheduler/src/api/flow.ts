@@ -2,7 +2,6 @@ import { nearestName, quote } from "@mesh/input";
 import { FOREVER } from "@mesh/views";
 import { knownRecords } from "../inspect/queue-names.ts";
 import { explainJobWait, type JobWait } from "../inspect/why-job.ts";
-import { groupBy } from "../model/collections.ts";
 import type { Defined, When } from "../model/enqueued-job.ts";
 import { typeError, unknownJob } from "../model/errors.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
@@ -92,7 +91,7 @@ export function flowCalls<W extends WorkByName>(ready: () => Promise<Runtime>): 
     async workers(unexpected?: unknown) {
       checkNames("workers", unexpected, []);
       const { flow } = (await ready()).store;
-      const leases = groupBy(await flow.leases(), ({ worker }) => worker);
+      const leases = Map.groupBy(await flow.leases(), ({ worker }) => worker);
       return (await flow.workers()).map(
         ({ id, host, pid, works, concurrency, startedAt, seenAt }) => ({
           id,

@@ -1,6 +1,5 @@
 import { performance } from "node:perf_hooks";
 import { mergeDefaults } from "@mesh/jobs/internal";
-import { groupBy } from "../model/collections.ts";
 import { isContract } from "../model/contract.ts";
 import { typeError } from "../model/errors.ts";
 import type {
@@ -174,7 +173,7 @@ export function definitionsOf(
     complete,
     queueOf: (name) => directory.find(name).name,
     servedQueues(works) {
-      const byQueue = groupBy(works, (name) => directory.find(name).name);
+      const byQueue = Map.groupBy(works, (name) => directory.find(name).name);
       return Array.from(byQueue, ([name, members]) =>
         directory.find(name).isShared ? { name, works: members } : { name },
       );

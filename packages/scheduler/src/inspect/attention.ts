@@ -2,7 +2,7 @@ import type { Instant } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
 import type { Attention, Mark, Strips } from "@mesh/views";
 import { RECHECK_MS } from "../jobs/blocked-runs.ts";
-import { groupBy, sumOf } from "../model/collections.ts";
+import { sumOf } from "../model/collections.ts";
 import { lastErrorOf, withoutKey } from "../model/error-pattern.ts";
 import { storedState } from "../model/job-state.ts";
 import { isRemote, leaseExpiredAt, nodeOf } from "../model/phase.ts";
@@ -76,7 +76,7 @@ async function findAttention(
   // One at a time: after a bad night there are hundreds, and workers need connections too.
   const found: (Attention | undefined)[] = [];
   for (const group of failed) found.push(await failureOf(group, lastJobs, naming, dependentsOf));
-  const allMissedBy = groupBy(missed.runs, scheduleOf);
+  const allMissedBy = Map.groupBy(missed.runs, scheduleOf);
   const missedBy = new Map([...allMissedBy].slice(0, SHOWN));
   const hasUnlistedMissed = !missed.isComplete || allMissedBy.size > SHOWN;
   // Nothing of a removed schedule can be run again, so its problems end with it.
@@ -137,7 +137,7 @@ async function findBlocked(runtime: Runtime): Promise<readonly Attention[]> {
   const now = store.now();
   const schedules = await store.listSchedules({ waitingUntil: now + RECHECK_MS, limit: SHOWN });
   const keys = schedules.flatMap(runKeysOf);
-  const runs = groupBy(
+  const runs = Map.groupBy(
     keys.length === 0 ? [] : await store.loadJobs(keys),
     (run) => run.scheduleUid ?? "",
   );

@@ -1,5 +1,4 @@
 import type { Dependents, JobRow } from "@mesh/views";
-import { groupBy } from "../model/collections.ts";
 import { factsOf } from "../model/job-state.ts";
 import { isBlocked } from "../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
@@ -29,7 +28,7 @@ export async function readDependents(
   for (let i = 0; i < awaited.length && total < MAX_IN_ALL; i += BATCH) {
     const batch = awaited.slice(i, i + BATCH);
     const edges = await store.jobData.dependents(batch, MAX_OF_ONE + 1);
-    const byJob = groupBy(edges, awaitedKey);
+    const byJob = Map.groupBy(edges, awaitedKey);
     for (const key of batch.map(keyText)) found.set(key, byJob.get(key)?.map(({ id }) => id) ?? []);
     total += edges.length;
   }
@@ -66,7 +65,7 @@ export async function readRelations(
 ): Promise<(job: JobKey) => Relations> {
   const blocked = jobs.filter((job) => isBlocked(job) && factsOf(job).after !== undefined);
   const edges = blocked.length === 0 ? [] : await store.jobData.dependencies(blocked);
-  const failed = groupBy(
+  const failed = Map.groupBy(
     edges.filter(({ status }) => status === "failed"),
     keyText,
   );

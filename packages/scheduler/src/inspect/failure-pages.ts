@@ -1,5 +1,4 @@
 import type { Instant } from "@mesh/input";
-import { groupBy } from "../model/collections.ts";
 import type { JobRecord } from "../model/records.ts";
 import { failureGroupOf } from "../stores/listing.ts";
 import type { InternalStore } from "../stores/store.ts";
@@ -72,7 +71,10 @@ async function* pagesByGroup(
     const cursors = waiting.splice(0, PAGE);
     if (cursors.length === 0) break;
     const share = Math.floor(PAGE / cursors.length);
-    const read = groupBy(await store.failuresOfGroups(cursors, since, share + 1), failureGroupOf);
+    const read = Map.groupBy(
+      await store.failuresOfGroups(cursors, since, share + 1),
+      failureGroupOf,
+    );
     const jobs: JobRecord[] = [];
     for (const cursor of cursors) {
       const own = read.get(cursor.storeKey) ?? [];

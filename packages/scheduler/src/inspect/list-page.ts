@@ -1,5 +1,5 @@
 import type { FailureGroup, FailureGroups, JobList, JobStatus, JobTotals } from "@mesh/views";
-import { groupBy, sumOf } from "../model/collections.ts";
+import { sumOf } from "../model/collections.ts";
 import { lastErrorOf } from "../model/error-pattern.ts";
 import { storedState } from "../model/job-state.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
@@ -151,7 +151,7 @@ export async function readFailureGroups(
       };
     })
     .sort((a, b) => b.at - a.at);
-  const groups = [...groupBy(failures, ({ error }) => error.pattern)]
+  const groups = [...Map.groupBy(failures, ({ error }) => error.pattern)]
     .map(([error, own]): FailureGroup => {
       const newest = own[0] as (typeof own)[number];
       const handlers = [...new Set(own.map(({ work }) => work))].sort();

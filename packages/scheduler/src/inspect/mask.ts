@@ -1,7 +1,6 @@
 // Masks credentials and the fields of the `redact` option in data, and their values in free text.
 
 import { inspect } from "node:util";
-import { groupBy } from "../model/collections.ts";
 import { isCredential, REDACTED as MASK, withoutCredentials } from "../model/credentials.ts";
 import type { Scrub } from "../model/values.ts";
 
@@ -159,7 +158,7 @@ function valueScrubber(values: ReadonlySet<string>): Scrub {
 
 /** Masks any number of secrets in one pass. */
 function indexedScrubber(secrets: ReadonlySet<string>): Scrub {
-  const byStart = groupBy([...secrets], (secret) => secret.slice(0, MIN_LENGTH));
+  const byStart = Map.groupBy([...secrets], (secret) => secret.slice(0, MIN_LENGTH));
   const lengthsByStart = new Map(
     [...byStart].map(([start, own]) => [
       start,

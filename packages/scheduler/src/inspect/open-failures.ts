@@ -1,5 +1,4 @@
 import type { Instant } from "@mesh/input";
-import { groupBy } from "../model/collections.ts";
 import { factsOf } from "../model/job-state.ts";
 import {
   byKeyText,
@@ -187,13 +186,13 @@ function addFailure(
  */
 async function findUnresolvedRuns(store: InternalStore, failures: readonly Failure[]) {
   const runs = failures.filter(({ job }) => job.scheduleUid !== undefined);
-  const bySchedule = groupBy(runs, ({ job }) => job.scheduleUid as string);
+  const bySchedule = Map.groupBy(runs, ({ job }) => job.scheduleUid as string);
   const schedules = await store.loadSchedules([...bySchedule.keys()]);
   const names = new Map(schedules.map((schedule) => [schedule.uid, schedule]));
   const occurrences = schedules.flatMap(({ uid, namespace }) =>
     (bySchedule.get(uid) ?? []).map(({ at }) => ({ scheduleUid: uid, namespace, lastAt: at })),
   );
-  const successes = groupBy(await store.listSuccesses(occurrences), (row) => row.scheduleUid);
+  const successes = Map.groupBy(await store.listSuccesses(occurrences), (row) => row.scheduleUid);
   const open: Failure[] = [];
   const settled: string[] = [];
   for (const [uid, own] of bySchedule) {

@@ -2,7 +2,6 @@ import { baseOf, nextOccurrenceOf } from "@mesh/concurrency";
 import { spreadOffsetMs, timesOf } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { type Mark, overdueSince } from "@mesh/views";
-import { groupBy } from "../model/collections.ts";
 import { stateOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { DueSchedule, Steps } from "../stores/listing.ts";
@@ -105,7 +104,7 @@ function dueAtOf({ zones }: Runtime, schedule: DueSchedule): Instant | undefined
 /** One mark for each step. If occurrences are left uncounted, the last mark spans them. */
 function marksOf(runtime: Runtime, schedule: DueSchedule, steps: Steps): readonly Mark[] {
   const { counted, lastAt } = undecidedIn(runtime, schedule, steps);
-  const byStep = groupBy(counted, (at) => `${Math.floor((at - steps.from) / steps.stepMs)}`);
+  const byStep = Map.groupBy(counted, (at) => `${Math.floor((at - steps.from) / steps.stepMs)}`);
   return Array.from(byStep.values(), (own): Mark => {
     const [first, last] = [own[0], own.at(-1)] as [Instant, Instant];
     const isCutOff = last === counted.at(-1) && last !== lastAt;

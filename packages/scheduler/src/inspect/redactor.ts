@@ -1,7 +1,6 @@
 // A secret that is hidden in one place of a Job can recur in its errors, logs and result. So can
 // those of the Jobs whose errors it has seen: its children, or the Job whose `onFailed` it is.
 
-import { groupBy } from "../model/collections.ts";
 import { factsOf, storedState, type WorkState } from "../model/job-state.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import type { Scrub } from "../model/values.ts";
@@ -144,7 +143,7 @@ async function readSecrets(
   const holders = new Map<string, Holder>();
   const read = async (jobs: readonly JobRecord[], isShown: boolean): Promise<JobKey[]> => {
     if (jobs.length === 0) return [];
-    const values = groupBy(await store.jobData.values(jobs), keyText);
+    const values = Map.groupBy(await store.jobData.values(jobs), keyText);
     const valuesOf = (job: JobKey) => values.get(keyText(job)) ?? [];
     const inLargeSteps = new Map<JobRecord, readonly string[]>();
     for (const job of jobs) inLargeSteps.set(job, await largeSecretsOf(job, valuesOf(job)));
@@ -154,7 +153,9 @@ async function readSecrets(
         ((isShown && isWhole) || !namesEachChild(job)),
     );
     const failed = parents.length === 0 ? [] : await store.jobData.failedChildren(parents);
-    const children = groupBy(failed, ({ namespace, parentId: id }) => keyText({ namespace, id }));
+    const children = Map.groupBy(failed, ({ namespace, parentId: id }) =>
+      keyText({ namespace, id }),
+    );
     return jobs.flatMap((job) => {
       const own = valuesOf(job).map(({ name, value }) =>
         asField(name, JSON.parse(value ?? "{}").value),

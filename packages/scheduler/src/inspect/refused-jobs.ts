@@ -1,6 +1,5 @@
 import { isPersistent } from "@mesh/jobs/internal";
 import type { Attention } from "@mesh/views";
-import { groupBy } from "../model/collections.ts";
 import { refusalsOf } from "../model/job-state.ts";
 import type { WaitingWork } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -26,7 +25,7 @@ export async function findRefusedJobs(
       return refusals && isPersistent(refusals) ? { ...job, ...refusals } : [];
     })
     .sort((a, b) => b.count - a.count || a.firstAt - b.firstAt || (a.id < b.id ? -1 : 1));
-  const byHandler = groupBy(jobs, ({ namespace, work }) => `${namespace}/${work}`);
+  const byHandler = Map.groupBy(jobs, ({ namespace, work }) => `${namespace}/${work}`);
   return Array.from(byHandler.values(), (own): Attention => {
     const { namespace, work, id, count } = own[0] as (typeof own)[number];
     return {

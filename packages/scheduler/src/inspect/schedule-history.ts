@@ -9,7 +9,6 @@ import { planBackfill } from "@mesh/concurrency/internal";
 import { timetable } from "@mesh/cron";
 import { type Instant, quote } from "@mesh/input";
 import { FOREVER, type HistoryRow, type RunCause } from "@mesh/views";
-import { groupBy } from "../model/collections.ts";
 import { typeError } from "../model/errors.ts";
 import { isBlocked } from "../model/phase.ts";
 import type { LedgerRecord, Pause, ScheduleKey, ScheduleRecord } from "../model/records.ts";
@@ -125,7 +124,7 @@ async function readDecisions(
   const decisions = (await store.listEvidence(gap.scheduleUid, span)).flatMap(
     (text) => unlessInvalid(() => replayDecision(parseEvidence(JSON.parse(text)))) ?? [],
   );
-  return groupBy(decisions, ({ evidence }) => `${evidence.now}`);
+  return Map.groupBy(decisions, ({ evidence }) => `${evidence.now}`);
 }
 
 /** The reasons of the gaps that an active run can cause. */

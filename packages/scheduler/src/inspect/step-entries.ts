@@ -2,7 +2,6 @@
 
 import type { JobWaitFor } from "@mesh/jobs";
 import type { WaitRow } from "@mesh/views";
-import { groupBy } from "../model/collections.ts";
 import { isCredential } from "../model/credentials.ts";
 import { BOOKKEEPING, type Created, type Tries } from "../model/journal-entries.ts";
 import { dueAtOf } from "../model/phase.ts";
@@ -85,7 +84,7 @@ export function waitRowsOf(
   const calls = callsOf(entries);
   const until = waitingSince(job, now) === undefined ? undefined : dueAtOf(job);
   const suspension = { waits: waitsOf(job, now), until };
-  const byLabel = groupBy(calls, ({ name }) => labelOf(name));
+  const byLabel = Map.groupBy(calls, ({ name }) => labelOf(name));
   const byName = new Map(calls.map((call) => [call.name, call]));
   return entries.flatMap((entry): readonly WaitRow[] => {
     if (entry.kind !== "step") return [];

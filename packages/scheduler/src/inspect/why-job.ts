@@ -5,7 +5,6 @@ import { deadlineOf, type JobWaitFor, type Snooze } from "@mesh/jobs";
 import { startWindowMs } from "@mesh/jobs/internal";
 import { decideForJob } from "../jobs/blocked-jobs.ts";
 import { isWaitOver } from "../jobs/notices.ts";
-import { groupBy } from "../model/collections.ts";
 import { MISSES_DEADLINE } from "../model/events.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import { factsOf, flowOf, readJob } from "../model/job-state.ts";
@@ -66,7 +65,7 @@ export async function explainJobWait(
   });
   const leases = await flow.leases();
   const workers = (await flow.workers()).filter(({ works }) => works.includes(work));
-  const byWorker = groupBy(leases, ({ worker }) => worker);
+  const byWorker = Map.groupBy(leases, ({ worker }) => worker);
   const slots = slotsFor(work, queue, workers, byWorker);
   const { isLocked = false } = ahead;
   const isBeingReplaced = isLocked && factsOf(record).debounce !== undefined;

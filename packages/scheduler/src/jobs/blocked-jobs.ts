@@ -1,6 +1,5 @@
 import { currentTask } from "@mesh/jobs";
 import { decideDependencies } from "@mesh/jobs/internal";
-import { groupBy } from "../model/collections.ts";
 import { factsOf, readJob } from "../model/job-state.ts";
 import { isBlocked } from "../model/phase.ts";
 import { type JobRecord, type JobWrite, keyText } from "../model/records.ts";
@@ -44,7 +43,7 @@ export async function decideBlocked(
   const { store } = runtime;
   const { jobData } = store;
   const blocked = jobs.filter((job) => isBlocked(job) && factsOf(job).after);
-  const edges = groupBy(blocked.length > 0 ? await jobData.dependencies(blocked) : [], keyText);
+  const edges = Map.groupBy(blocked.length > 0 ? await jobData.dependencies(blocked) : [], keyText);
   const at = store.now();
   const unblocks: JobWrite[] = [];
   const endings: PendingEvent[] = [];

@@ -2,7 +2,6 @@
 // another order. Fingerprints match each item to the child that was created for it the first time.
 
 import { createHash } from "node:crypto";
-import { groupBy } from "../model/collections.ts";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
 
 const PRINT_LENGTH = 8;
@@ -45,7 +44,7 @@ export function firstIndexesOf(current: string, first: string): readonly number[
   if (current === first) return indexes;
   const printAt = (all: string, index: number): string =>
     all.slice(index * PRINT_LENGTH, (index + 1) * PRINT_LENGTH);
-  const unmatched = groupBy(indexes.toReversed(), (index) => printAt(first, index));
+  const unmatched = Map.groupBy(indexes.toReversed(), (index) => printAt(first, index));
   const found = indexes.flatMap((index) => unmatched.get(printAt(current, index))?.pop() ?? []);
   return found.length === indexes.length ? found : undefined;
 }

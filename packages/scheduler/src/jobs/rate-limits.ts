@@ -2,7 +2,6 @@
 
 import type { Instant } from "@mesh/input";
 import { addRefusal, extraDelayMs, isPersistent } from "@mesh/jobs/internal";
-import { groupBy } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import { flowOf, refusalsOf } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
@@ -68,7 +67,7 @@ export function pauserOf(runtime: Runtime): Pauser {
   const keyOf = ({ scope }: Refusal): string => `${scope.work}\n${scope.groupKey}`;
   return batched(async (refusals: readonly Refusal[]) => {
     const writes = new Map<string, Promise<boolean>>();
-    for (const [key, same] of groupBy(refusals, keyOf)) {
+    for (const [key, same] of Map.groupBy(refusals, keyOf)) {
       writes.set(key, pause(same.reduce((a, b) => (b.seconds > a.seconds ? b : a))));
     }
     return Promise.all(refusals.map((refusal) => writes.get(keyOf(refusal)) ?? false));

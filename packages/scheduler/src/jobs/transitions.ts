@@ -7,7 +7,6 @@ import {
   type TransitionEvent,
 } from "@mesh/jobs";
 import { awaitsAttempt, type Refusals, withoutCancellation } from "@mesh/jobs/internal";
-import { groupBy } from "../model/collections.ts";
 import { jobEvents, withError } from "../model/events.ts";
 import { factsOf, isChild, readJob, taskAt, type WorkState } from "../model/job-state.ts";
 import { isBlocked, isFinished, isLeased, isReserved } from "../model/phase.ts";
@@ -75,7 +74,7 @@ export async function sendEvents(
   const results = new Array<Sent | undefined>(sendings.length).fill(undefined);
   let left: readonly Item[] = sendings.map((pending, index) => ({ pending, index }));
   while (left.length > 0) {
-    const byJob = groupBy(left, ({ pending }) => keyText(pending.record));
+    const byJob = Map.groupBy(left, ({ pending }) => keyText(pending.record));
     let jobs = Array.from(byJob.values(), (items) => advance(items, retention));
     if (jobs.some(retriesRun)) jobs = await withoutRetriesOfRemoved(runtime, jobs);
     if (jobs.some(needsArchive)) jobs = await Promise.all(jobs.map((job) => archive(store, job)));

@@ -4,7 +4,6 @@
 
 import { quote } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
-import { groupBy } from "../model/collections.ts";
 import { jobEvent } from "../model/events.ts";
 import { factsOf, storedState } from "../model/job-state.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
@@ -40,7 +39,7 @@ async function reportUnread({ store, emit }: Runtime, job: JobRecord): Promise<v
   // changes only after a manual retry, or when another message is committed.
   const budget = storedState(job).job?.budget?.earlierTasks ?? 0;
   if (!(await mailbox.addMark(job, `unread\n${budget}\n${unread.length}`))) return;
-  const names = [...groupBy(unread, ({ name }) => name)].map(([name, { length }]) =>
+  const names = [...Map.groupBy(unread, ({ name }) => name)].map(([name, { length }]) =>
     length === 1 ? quote(name) : `${quote(name)} (${length})`,
   );
   const more = names.splice(MAX_LISTED_NAMES).length;

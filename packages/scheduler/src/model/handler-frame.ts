@@ -1,5 +1,6 @@
-// Code in a handler is recognized by a frame of its async stack trace, which costs only the code
-// that asks. Before Node.js 24, an `AsyncLocalStorage` would slow every promise of the process.
+// Code that a handler awaits is recognized by a frame of its async stack trace, which costs only
+// the code that asks. An `AsyncLocalStorage` cannot replace this: it tells who started the code,
+// and not who still awaits it, so a function that has lost a race would count as the handler.
 
 const MAX_FRAMES = 200;
 

@@ -1,7 +1,7 @@
 import { AsyncResource } from "node:async_hooks";
 
-/** The symbols under which a resource inherits stores: before Node.js 24, and from it on. */
-const STORE_SYMBOLS = ["kResourceStore", "context_frame"];
+/** The symbol under which a resource inherits the stores of every `AsyncLocalStorage`. */
+const STORES_SYMBOL = "context_frame";
 
 const root = /* @__PURE__ */ emptyResource();
 
@@ -40,12 +40,12 @@ export function inNeutralContext<T>(run: () => T): T {
 
 /**
  * Node.js has no API for an empty context, and a lazy import may load this module during a request.
- * A runtime without these symbols falls back to the context in which the module was loaded.
+ * A runtime without that symbol falls back to the context in which the module was loaded.
  */
 function emptyResource(): AsyncResource {
   const resource = newResource();
   for (const symbol of Object.getOwnPropertySymbols(resource)) {
-    if (STORE_SYMBOLS.includes(symbol.description ?? "")) Reflect.set(resource, symbol, undefined);
+    if (symbol.description === STORES_SYMBOL) Reflect.set(resource, symbol, undefined);
   }
   return resource;
 }

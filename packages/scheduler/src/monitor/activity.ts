@@ -1,5 +1,4 @@
 import type { Activity, ActivitySeries, ChartRange } from "@mesh/views";
-import { groupBy } from "../model/collections.ts";
 import { ALL_HANDLERS, activityOf, RANGES, spanOf, type Tally } from "../model/tally.ts";
 import type { Rollup } from "../stores/monitor.ts";
 import type { InternalStore } from "../stores/store.ts";
@@ -35,7 +34,7 @@ export async function readRecent(
   const long = await monitor.rollups({ stepMs: longMs, since: until });
   const rows = [...short.filter(({ at }) => at < until), ...long];
   const past = rows.filter(({ work, at }) => work !== ALL_HANDLERS && at <= now);
-  const byHandler = [...groupBy(past, ({ work }) => work)];
+  const byHandler = [...Map.groupBy(past, ({ work }) => work)];
   return new Map(byHandler.map(([work, own]) => [work, activityOf(own.map(tallyOf))]));
 }
 

@@ -1,6 +1,6 @@
 import type { WaitReason } from "@mesh/concurrency/internal";
 import { type Backlog, type BacklogCause, formatCount } from "@mesh/views";
-import { groupBy, sumOf } from "../model/collections.ts";
+import { sumOf } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import type { Scope } from "../stores/flow.ts";
 
@@ -80,7 +80,7 @@ export const WAIT_REASONS: readonly string[] = Object.keys(PHRASES);
 
 /** Merges the reasons into a few causes, and puts them in words. */
 export function backlogOf(waiting: readonly Waiting[]): Backlog {
-  const byReason = groupBy(waiting.filter(countOf), (one) => {
+  const byReason = Map.groupBy(waiting.filter(countOf), (one) => {
     if (one.hasFailedDependency) return "failed";
     if (one.isBehindRun) return "behindRun";
     return one.isAtProcessLimit ? "processLimit" : one.reason;
@@ -118,7 +118,7 @@ function causesOf(sameReason: readonly Waiting[]): readonly BacklogCause[] {
   const least = NAMED_SHARE * sumOf(sameReason, countOf);
   const causes: BacklogCause[] = [];
   const unnamed: Waiting[][] = [];
-  const byName = groupBy(sameReason, ({ work, groupKey, queue }) => groupKey || queue || work);
+  const byName = Map.groupBy(sameReason, ({ work, groupKey, queue }) => groupKey || queue || work);
   for (const own of byName.values()) {
     if (byName.size > 2 && sumOf(own, countOf) < least) {
       unnamed.push(own);
@@ -150,7 +150,7 @@ function causeOf(waiting: readonly Waiting[], phrase: string): BacklogCause {
 
 function mainHandlerOf(waiting: readonly Waiting[]): string {
   const totals = Array.from(
-    groupBy(waiting, ({ work }) => work),
+    Map.groupBy(waiting, ({ work }) => work),
     ([work, own]) => ({ work, count: sumOf(own, countOf) }),
   );
   return totals.reduce((a, b) => (b.count > a.count ? b : a)).work;

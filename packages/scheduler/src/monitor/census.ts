@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
 import type { WokenJob } from "../inspect/woken.ts";
-import { earliest, groupBy, sumOf } from "../model/collections.ts";
+import { earliest, sumOf } from "../model/collections.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import type { MonitorStore, QueuedCount } from "../stores/monitor.ts";
 
@@ -77,7 +77,7 @@ export async function takeCensus(
 /** Counts the Jobs whose wait is over as due, although they are still stored as waiting. */
 export function withWoken(census: Census, woken: readonly WokenJob[]): Census {
   if (woken.length === 0) return census;
-  const byGroup = groupBy(woken, ({ groupKey }) => groupKey);
+  const byGroup = Map.groupBy(woken, ({ groupKey }) => groupKey);
   const rows = census.rows.flatMap((row): readonly QueuedCount[] => {
     const own = row.state === "snoozed" ? byGroup.get(row.groupKey) : undefined;
     if (own === undefined) return [row];
@@ -126,7 +126,7 @@ function weighUnread(
   if (totalOf(rows) < limit) return [{ work, groupKey: NO_GROUP, state: "dependency", count: 1 }];
   const countRead = (state: string): number => totalOf(rows.filter((row) => row.state === state));
   const hasAllDue = countRead("due") < limit;
-  const fromSample = [...groupBy(sample, ({ state }) => state)].flatMap(([state, own]) => {
+  const fromSample = [...Map.groupBy(sample, ({ state }) => state)].flatMap(([state, own]) => {
     const missing = (size * totalOf(own)) / totalOf(sample) - countRead(state);
     if (missing <= 0 || (state === "due" && hasAllDue)) return [];
     return own.map((row) => ({ ...row, count: (missing * row.count) / totalOf(own) }));
@@ -139,7 +139,7 @@ function weighUnread(
 
 /** One row for each group and state, because a group's limit is applied to each row. */
 function merged(rows: readonly QueuedCount[]): readonly QueuedCount[] {
-  const alike = groupBy(
+  const alike = Map.groupBy(
     rows.filter(({ count }) => count > 0),
     ({ state, hasFailedDependency = false, groupKey }) =>
       `${state} ${hasFailedDependency} ${groupKey}`,
@@ -163,4 +163,4 @@ function scaled(rows: readonly QueuedCount[], scale: number): readonly QueuedCou
 
 const totalOf = (rows: readonly QueuedCount[]): number => sumOf(rows, ({ count }) => count);
 const byHandler = <T extends QueuedCount>(rows: readonly T[]): ReadonlyMap<string, readonly T[]> =>
-  groupBy(rows, ({ work }) => work);
+  Map.groupBy(rows, ({ work }) => work);

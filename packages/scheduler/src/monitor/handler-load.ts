@@ -2,7 +2,7 @@ import { decideStarts, type FlowLimits, type FlowUsage, type GroupLimits } from 
 import { decideBacklog, type WaitFacts } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import type { GroupLoad, LimitUse } from "@mesh/views";
-import { groupBy, sumOf } from "../model/collections.ts";
+import { sumOf } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import type { GroupLimitsRecord, LeasedJob, RateStarts, Scope } from "../stores/flow.ts";
 import type { QueueEntry } from "../stores/queue-directory.ts";
@@ -49,13 +49,13 @@ export async function readLoads(
   all: readonly HandlerFacts[],
 ): Promise<readonly HandlerLoad[]> {
   const { flow } = store;
-  const own = groupBy(await flow.groupLimits(all.flatMap(activeGroups)), ({ work }) => work);
+  const own = Map.groupBy(await flow.groupLimits(all.flatMap(activeGroups)), ({ work }) => work);
   const isMetered = (queue: QueueEntry): boolean =>
     Boolean(
       limitsOf(queue).rateLimit ?? own.get(queue.name)?.some(({ limits }) => limits.rateLimit),
     );
   const metered = all.flatMap(({ queue }) => (isMetered(queue) ? queue.name : []));
-  const starts = groupBy(await flow.starts([...new Set(metered)]), ({ work }) => work);
+  const starts = Map.groupBy(await flow.starts([...new Set(metered)]), ({ work }) => work);
   const handlers = all.map((facts) => ({
     facts,
     usages: usagesOf(facts, starts.get(facts.queue.name) ?? [], own.get(facts.queue.name) ?? []),
@@ -67,7 +67,7 @@ export async function readLoads(
       .flatMap(({ facts, usages }) => groupsToCheck(facts, usages));
     found.push(await flow.stalledGroups(groups, isShared));
   }
-  const stalled = groupBy(found.flat(), ({ work }) => work);
+  const stalled = Map.groupBy(found.flat(), ({ work }) => work);
   const now = store.now();
   return handlers.map(({ facts, usages }) => {
     const keys = new Set(stalled.get(facts.queue.name)?.map(({ groupKey }) => groupKey));
@@ -136,11 +136,11 @@ function groupsToCheck(
 
 function busiestGroups(facts: HandlerFacts, { groups }: Usages): readonly GroupLoad[] {
   // A reservation that counts against a limit has no worker, and its Job is still queued.
-  const started = groupBy(
+  const started = Map.groupBy(
     facts.leases.filter((one) => one.worker && one.work === facts.work && !facts.lost.has(one)),
     ({ groupKey }) => groupKey,
   );
-  const suspended = groupBy(
+  const suspended = Map.groupBy(
     facts.census.rows.filter(({ state }) => state === "snoozed"),
     ({ groupKey }) => groupKey,
   );

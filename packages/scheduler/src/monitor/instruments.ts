@@ -1,5 +1,4 @@
 import type { BatchObservableResult, Meter, ObservableGauge } from "@opentelemetry/api";
-import { groupBy } from "../model/collections.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { GAUGES, readGauges, type Sample } from "./gauges.ts";
 
@@ -50,7 +49,7 @@ function observeGauges(meter: Meter, started: ReadonlySet<Runtime>): void {
     const reads = await Promise.allSettled(stores.map(readGauges));
     const isComplete = reads.every(({ status }) => status === "fulfilled");
     const samples = reads.flatMap((read) => (read.status === "fulfilled" ? read.value : []));
-    const byName = groupBy(samples, ({ name }): string => name);
+    const byName = Map.groupBy(samples, ({ name }): string => name);
     for (const { name, report } of gauges) report(result, byName.get(name) ?? [], isComplete);
   };
   meter.addBatchObservableCallback(

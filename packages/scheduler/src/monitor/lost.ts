@@ -1,5 +1,4 @@
 import type { Instant } from "@mesh/input";
-import { groupBy } from "../model/collections.ts";
 import { leaseExpiredAt } from "../model/phase.ts";
 import type { LeasedJob } from "../stores/flow.ts";
 import type { InternalStore } from "../stores/store.ts";
@@ -18,7 +17,7 @@ export async function findLost(
 ): Promise<readonly Loss[]> {
   const started = leases.filter(({ worker }) => worker !== "");
   const lost: Loss[] = [];
-  for (const own of groupBy(started, ({ work, worker }) => `${worker} ${work}`).values()) {
+  for (const own of Map.groupBy(started, ({ work, worker }) => `${worker} ${work}`).values()) {
     const [job] = await store.loadJobs([own[0] as LeasedJob]);
     const since = job && leaseExpiredAt(job, store.now());
     if (job && since !== undefined) lost.push({ work: job.work, leases: own, since });

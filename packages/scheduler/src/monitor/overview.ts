@@ -9,7 +9,7 @@ import { isoText } from "../inspect/job-page.ts";
 import { countJobs, NO_JOBS, sumCounts } from "../inspect/list.ts";
 import { slotsFor } from "../inspect/why-job.ts";
 import { findWoken } from "../inspect/woken.ts";
-import { earliest, groupBy } from "../model/collections.ts";
+import { earliest } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import { activityOf, RANGES } from "../model/tally.ts";
 import type { Scope, WorkPause } from "../stores/flow.ts";
@@ -30,21 +30,21 @@ export async function readOverview(store: InternalStore): Promise<Overview> {
   const counts = new Map(Object.entries(await countJobs(store, undefined)));
   const queued = new Map([...counts].map(([work, { pending }]) => [work, pending]));
   const censuses = await takeCensus(monitor, queued);
-  const woken = groupBy([...(await findWoken(store)).values()], ({ work }) => work);
+  const woken = Map.groupBy([...(await findWoken(store)).values()], ({ work }) => work);
   const leases = await flow.leases();
-  const leasesByHandler = groupBy(leases, ({ work }) => work);
-  const leasesByWorker = groupBy(leases, ({ worker }) => worker);
+  const leasesByHandler = Map.groupBy(leases, ({ work }) => work);
+  const leasesByWorker = Map.groupBy(leases, ({ worker }) => worker);
   const workers = await flow.workers();
   const live = new Set(workers.map(({ id }) => id));
   const unlisted = leases.filter(({ worker }) => !live.has(worker));
-  const lost = groupBy(
+  const lost = Map.groupBy(
     (await findLost(store, unlisted)).flatMap((loss) => loss.leases),
     ({ work }) => work,
   );
   const records = await flow.handlers();
   const directory = queueDirectory(records);
   const declared = new Map(records.map(({ work, limits }) => [work, limits]));
-  const pauses = groupBy(await flow.pauses(), ({ work }) => work);
+  const pauses = Map.groupBy(await flow.pauses(), ({ work }) => work);
   const oldest = new Map((await store.waitingWorks()).map(({ work, since }) => [work, since]));
   const recent = await readRecent(store, RANGES.hour.count);
   const now = store.now();
@@ -71,7 +71,7 @@ export async function readOverview(store: InternalStore): Promise<Overview> {
     // The `dueAt` of a woken Job is its creation, but its wait was no time in the queue.
     const times = [oldest.get(work), ...(woken.get(work) ?? []).map(({ since }) => since)];
     const dueAt = Math.max(earliest(times) ?? Infinity, oldestOf(census) ?? -Infinity);
-    const pausesByScope = groupBy(ofQueue(queue, pauses), ({ groupKey }) => groupKey);
+    const pausesByScope = Map.groupBy(ofQueue(queue, pauses), ({ groupKey }) => groupKey);
     return {
       work,
       counts: { ...(counts.get(work) ?? NO_JOBS), pending: backlog.queued },

@@ -2,7 +2,7 @@ import type { FlowLimits } from "@mesh/concurrency";
 import { FOREVER } from "@mesh/views";
 import { countJobs } from "../inspect/list.ts";
 import { findWoken } from "../inspect/woken.ts";
-import { compare, groupBy, sumOf } from "../model/collections.ts";
+import { compare, sumOf } from "../model/collections.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import type { HandlerRecord, WorkPause } from "../stores/flow.ts";
 import type { QueuedCount } from "../stores/monitor.ts";
@@ -55,9 +55,9 @@ export async function readQueues(
   const totals = new Map(Object.entries(await countJobs(store, undefined)));
   const queued = new Map(Array.from(totals, ([work, { pending }]) => [work, pending]));
   const censuses = await takeCensus(monitor, queued);
-  const woken = groupBy([...(await findWoken(store)).values()], ({ work }) => work);
+  const woken = Map.groupBy([...(await findWoken(store)).values()], ({ work }) => work);
   const whole = (await flow.pauses()).filter(({ groupKey }) => groupKey === NO_GROUP);
-  const pauses = groupBy(whole, ({ work }) => work);
+  const pauses = Map.groupBy(whole, ({ work }) => work);
   const declared = new Set(records.flatMap(({ work, isQueueOnly }) => (isQueueOnly ? [] : work)));
   const undeclared = [...totals]
     .filter(([work, { pending, running }]) => pending + running > 0 && !declared.has(work))

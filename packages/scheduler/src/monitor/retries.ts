@@ -2,7 +2,7 @@ import type { RetryGroup, RetryGroups } from "@mesh/views";
 import { isoText } from "../inspect/job-page.ts";
 import { MAX_GROUPS } from "../inspect/list-page.ts";
 import { countRequeued, type Requeued } from "../inspect/requeued.ts";
-import { groupBy, sumOf } from "../model/collections.ts";
+import { sumOf } from "../model/collections.ts";
 import { lastErrorOf } from "../model/error-pattern.ts";
 import { storedState } from "../model/job-state.ts";
 import { delayOf, dueAtOf } from "../model/phase.ts";
@@ -65,7 +65,7 @@ async function readSamples(
 ): Promise<readonly Sample[]> {
   const read = async (some: readonly Requeued[], limit: number): Promise<readonly Sample[]> => {
     const all = some.length === 0 ? [] : await monitor.listRetries(some, limit);
-    const byHandler = groupBy(all, ({ work }) => work);
+    const byHandler = Map.groupBy(all, ({ work }) => work);
     return some.map(({ work, count, window }) => {
       const records = byHandler.get(work) ?? [];
       const isCut = isCutBySize(all) || (records.length >= limit && count > limit);
@@ -99,7 +99,7 @@ function groupsOf(
     })
     .sort((a, b) => b.failedAt - a.failedAt || a.dueAt - b.dueAt);
   return Array.from(
-    groupBy(retries, ({ error }) => error.pattern),
+    Map.groupBy(retries, ({ error }) => error.pattern),
     ([error, own]) => {
       const newest = own[0] as (typeof own)[number];
       return {

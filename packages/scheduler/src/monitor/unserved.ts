@@ -4,7 +4,7 @@ import { cached } from "../inspect/cache.ts";
 import { isoText } from "../inspect/job-page.ts";
 import { GRACE_MS } from "../inspect/overdue.ts";
 import { findWoken } from "../inspect/woken.ts";
-import { earliest, groupBy, sumOf } from "../model/collections.ts";
+import { earliest, sumOf } from "../model/collections.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
 import type { WaitingWork } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -89,7 +89,7 @@ async function findDue(
   const { handlers } = await cached(runtime, "overview", () => readOverview(store));
   const late: Unserved[] = [];
   const old = handlers.filter((one) => unservedCountOf(one) > 0 && isLate(one.work, oldestOf(one)));
-  for (const [minutes, own] of groupBy(old, (handler) => `${quietMinutesOf(handler)}`)) {
+  for (const [minutes, own] of Map.groupBy(old, (handler) => `${quietMinutesOf(handler)}`)) {
     // Calls of `runDue` that work through a long backlog leave activity.
     const active = await readRecent(store, Number(minutes));
     for (const handler of own) {

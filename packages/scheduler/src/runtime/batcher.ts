@@ -1,4 +1,3 @@
-import { groupBy } from "../model/collections.ts";
 import { isStoreError } from "../model/errors.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { MAX_WRITE_BYTES } from "../model/sizes.ts";
@@ -87,7 +86,7 @@ export function batched<Item, Result>(
 function halves<Call extends { readonly lock: string | undefined }>(
   calls: readonly Call[],
 ): readonly (readonly Call[])[] {
-  const groups = [...groupBy(calls, ({ lock }) => lock ?? "").values()];
+  const groups = [...Map.groupBy(calls, ({ lock }) => lock ?? "").values()];
   const middle = groups.length >> 1;
   return [groups.slice(0, middle).flat(), groups.slice(middle).flat()];
 }

@@ -1,6 +1,5 @@
 // Selects Jobs for background work, which must neither wait for a lock nor load too much.
 
-import { groupBy } from "../model/collections.ts";
 import { MAX_INPUT_BYTES } from "../model/input.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import { MAX_LIST_BYTES } from "./listing.ts";
@@ -36,7 +35,7 @@ export async function loadableBatches<T extends JobKey>(
     batchOf.set(keyText(job), Math.floor(total / MAX_LIST_BYTES));
     total += job.bytes;
   }
-  const bySize = groupBy(items, (item) => `${batchOf.get(keyText(item)) ?? 0}`);
+  const bySize = Map.groupBy(items, (item) => `${batchOf.get(keyText(item)) ?? 0}`);
   return [...bySize.values()].flatMap((batch) =>
     Array.from({ length: Math.ceil(batch.length / maxItems) }, (_, n) =>
       batch.slice(n * maxItems, (n + 1) * maxItems),

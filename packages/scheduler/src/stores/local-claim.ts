@@ -1,7 +1,7 @@
 import { decideStarts, type FlowLimits, type StartDecision } from "@mesh/concurrency";
 import { limitsOfGroup, type Rate, totalRateOf } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
-import { groupBy, interleave, sumOf } from "../model/collections.ts";
+import { interleave, sumOf } from "../model/collections.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import type { JobRecord } from "../model/records.ts";
 import type {
@@ -274,7 +274,10 @@ async function countOtherSlots(
   workers: Awaited<ReturnType<QueueTransaction["workers"]>>,
   perProcess = Infinity,
 ): Promise<readonly { readonly works: readonly string[]; readonly slots: number }[]> {
-  const leases = groupBy(workers.length > 0 ? await tx.leases() : [], ({ worker = "" }) => worker);
+  const leases = Map.groupBy(
+    workers.length > 0 ? await tx.leases() : [],
+    ({ worker = "" }) => worker,
+  );
   return workers.flatMap(({ id, works, concurrency }) => {
     const own = leases.get(id) ?? [];
     const inQueue = own.filter(({ work }) => tx.members.includes(work)).length;
@@ -303,7 +306,7 @@ async function holdJobs(
 
   // A Job past its deadline uses none of the rate limit: the worker fails it without a start.
   const starting = jobs.filter(({ seq }) => (held.get(seq)?.record.wakeAt ?? Infinity) > now);
-  const groups = [...groupBy(starting, ({ groupKey }) => groupKey)].filter(
+  const groups = [...Map.groupBy(starting, ({ groupKey }) => groupKey)].filter(
     ([key]) => key !== NO_GROUP,
   );
   const own = await usage.ownLimits(groups.map(([key]) => key));

@@ -5,7 +5,6 @@ import {
   type RateChange,
   replacingPatch,
 } from "@mesh/concurrency/internal";
-import { groupBy } from "../model/collections.ts";
 import type { HandlerRecord } from "./flow.ts";
 
 // Derives from the stored handler records which handlers form each queue, and which limits apply. A
@@ -39,7 +38,7 @@ export const limitsInForce = ({ limits, override = limits }: HandlerRecord): str
 
 export function queueDirectory(records: readonly HandlerRecord[]): QueueDirectory {
   const byName = new Map(records.map((record) => [record.work, record]));
-  const members = groupBy(
+  const members = Map.groupBy(
     records.filter(({ isQueueOnly }) => !isQueueOnly),
     ({ work, queue = work }) => queue,
   );

@@ -2,7 +2,7 @@ import type { FlowLimits, FlowUsage, GroupLimits } from "@mesh/concurrency";
 import { limitsOfGroup, type Rate, totalRateOf } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { FOREVER } from "@mesh/views";
-import { groupBy, sumOf } from "../model/collections.ts";
+import { sumOf } from "../model/collections.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import type { FlowTransaction, HandlerState, QueueReads } from "./flow.ts";
 import type { QueueEntry } from "./queue-directory.ts";
@@ -56,7 +56,7 @@ export async function readUsage(
     const through = Math.ceil(at + 2 * seconds * 1000 + CLOCK_SKEW_MS);
     const leases = all ?? (groups.length > 0 ? await tx.countLeases(work, groups) : undefined);
     const pauses = state.hasPauses ? await tx.pauses(work, keys) : undefined;
-    const starts = groupBy(
+    const starts = Map.groupBy(
       seconds > 0 ? await tx.starts(work, keys, { after: at, through }) : [],
       ({ groupKey }) => groupKey,
     );

@@ -1,4 +1,3 @@
-import { groupBy } from "../model/collections.ts";
 import { isStoreError } from "../model/errors.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import type { JobRecord } from "../model/records.ts";
@@ -210,7 +209,7 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
     const mayBeMetered = result.queues.some(({ prefetch }) => prefetch === "none");
     if (leaving !== undefined) await (mayBeMetered ? clock.yield() : leaving);
     const nameOf = ({ record }: ReservedJob): string => queueOf(worker.queues, record).name;
-    const byQueue = groupBy(result.jobs, nameOf);
+    const byQueue = Map.groupBy(result.jobs, nameOf);
     const outcomes = result.queues.map((report) => ({
       report,
       count: byQueue.get(report.name)?.length ?? 0,

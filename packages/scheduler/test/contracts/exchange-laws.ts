@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
 import type { FlowLimits } from "../../src/index.ts";
-import { groupBy, sumOf } from "../../src/model/collections.ts";
+import { sumOf } from "../../src/model/collections.ts";
 import { flowOf } from "../../src/model/job-state.ts";
 import type { JobRecord } from "../../src/model/records.ts";
 import type { InternalStore } from "../../src/stores/store.ts";
@@ -258,7 +258,7 @@ function leadOf(
   count: number,
   keyOf: (job: JobRecord) => string,
 ): number {
-  const sizes = Array.from(groupBy(jobs, keyOf).values(), ({ length }) => length);
+  const sizes = Array.from(Map.groupBy(jobs, keyOf).values(), ({ length }) => length);
   return Math.max(0, ...sizes) - (sizes.length < count ? 0 : Math.min(...sizes));
 }
 

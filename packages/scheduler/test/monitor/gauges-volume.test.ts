@@ -1,5 +1,5 @@
 import { expect, it, vi } from "vitest";
-import { groupBy, sumOf } from "../../src/model/collections.ts";
+import { sumOf } from "../../src/model/collections.ts";
 import { FAR_FUTURE, gaugeOf, startWorker } from "../support/gauges.ts";
 import { installSdk } from "../support/opentelemetry.ts";
 
@@ -36,7 +36,7 @@ it("no instrument overflows with 1000 busy handlers, and totals stay exact", asy
   await expect.poll(() => total("mesh.attempt.duration"), SOON).toBe(2000);
   const byStatus = async () => {
     const all = await sdk.series("mesh.queue.jobs");
-    const groups = groupBy(all, ({ attributes }) => String(attributes["mesh.status"]));
+    const groups = Map.groupBy(all, ({ attributes }) => String(attributes["mesh.status"]));
     return Object.fromEntries(
       [...groups].map(([key, own]) => [key, sumOf(own, (one) => one.value)]),
     );
@@ -44,7 +44,7 @@ it("no instrument overflows with 1000 busy handlers, and totals stay exact", asy
   await expect.poll(byStatus, SOON).toMatchObject({ pending: 1000, succeeded: 1000, failed: 1000 });
   const all = await sdk.collect();
   expect(all.filter(({ attributes }) => attributes["otel.metric.overflow"])).toEqual([]);
-  for (const [name, own] of groupBy(all, (one) => one.name)) {
+  for (const [name, own] of Map.groupBy(all, (one) => one.name)) {
     expect(own.length, name).toBeLessThan(2000);
   }
   expect(await total("messaging.process.duration")).toBe(2000);

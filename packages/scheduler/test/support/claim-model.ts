@@ -1,7 +1,6 @@
 import { decideStarts, type FlowUsage } from "@mesh/concurrency";
 import { compareQueued } from "@mesh/concurrency/internal";
 import type { FlowLimits } from "../../src/index.ts";
-import { groupBy } from "../../src/model/collections.ts";
 import type { JobRecord } from "../../src/model/records.ts";
 
 // What a claim may take, from all the Jobs of a queue and the functions of `@mesh/concurrency`.
@@ -49,16 +48,16 @@ export function allowedIn(queue: ModelQueue, worker: ModelWorker, now: number): 
   const { limits, starts, pauses } = queue;
   const jobs = [...queue.jobs.values()];
   const handler = { running: jobs.filter(isRunning).length, starts, pausedUntil: pauses.get("") };
-  const startsByGroup = groupBy(starts, ({ group }) => group);
+  const startsByGroup = Map.groupBy(starts, ({ group }) => group);
   const keyOf = ({ record, debounceKey }: ModelJob): string => `${record.work} ${debounceKey}`;
-  const byKey = groupBy(jobs, keyOf);
+  const byKey = Map.groupBy(jobs, keyOf);
   const isCandidate = (job: ModelJob): boolean =>
     job.holder === undefined &&
     worker.works.includes(job.record.work) &&
     positionOf(job).dueAt <= now &&
     (job.debounceKey === undefined || byKey.get(keyOf(job))?.[0] === job);
   const groups = Array.from(
-    groupBy(jobs, ({ group }) => group),
+    Map.groupBy(jobs, ({ group }) => group),
     ([name, members]) => {
       const usage: FlowUsage = {
         // A reservation holds its group's slot.

@@ -7,7 +7,7 @@ import {
 } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
-import { compare, groupBy } from "../../model/collections.ts";
+import { compare } from "../../model/collections.ts";
 import { groupPathOf, NO_GROUP } from "../../model/flow-keys.ts";
 import { isLeased, isQueued } from "../../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
@@ -280,7 +280,7 @@ function claimOperations(tables: FlowTables, now: () => Instant) {
     },
     async countLeases(work) {
       const rows = indexesIn(tables, work).flatMap(({ leased }) => [...leased]);
-      const byGroup = groupBy(rows, ({ job }) => groupOf(job));
+      const byGroup = Map.groupBy(rows, ({ job }) => groupOf(job));
       return new Map(Array.from(byGroup, ([key, { length }]) => [key, length]));
     },
     async pauses(work, keys) {

@@ -1,4 +1,3 @@
-import { groupBy } from "../../model/collections.ts";
 import { isBlocked } from "../../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import { hasFailed } from "../child-summaries.ts";
@@ -58,7 +57,7 @@ export function memoryJobData(tables: Tables, saveJobs: InternalStore["saveJobs"
       const waiting = [...edges.values()].filter(
         (edge) => edge.finalStatus === undefined && jobs.get(keyText(edge))?.status === "pending",
       );
-      const byDependency = groupBy(waiting, (edge) => keyText({ ...edge, id: edge.afterId }));
+      const byDependency = Map.groupBy(waiting, (edge) => keyText({ ...edge, id: edge.afterId }));
       return keys.flatMap((key) => byDependency.get(keyText(key))?.slice(0, limit) ?? []);
     },
     async settle(limit) {

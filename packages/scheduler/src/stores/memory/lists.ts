@@ -1,5 +1,5 @@
 import type { JobStatus } from "@mesh/jobs";
-import { compare, groupBy } from "../../model/collections.ts";
+import { compare } from "../../model/collections.ts";
 import { isClaimed, isFinished } from "../../model/phase.ts";
 import type { LedgerRecord, ScheduleKey, ScheduleRecord } from "../../model/records.ts";
 import { keyText } from "../../model/records.ts";
@@ -55,7 +55,7 @@ export function listMethods(tables: Tables) {
     },
     async failuresOfGroups(cursors, since, limit) {
       const failed = await listJobs({ only: "failed", since, limit: Infinity });
-      const byGroup = groupBy(failed, failureGroupOf);
+      const byGroup = Map.groupBy(failed, failureGroupOf);
       return cursors.flatMap((cursor) =>
         (byGroup.get(cursor.storeKey) ?? [])
           .filter((job) => byCreation(job, cursor) < 0)
@@ -154,7 +154,7 @@ export function memoryManage({ jobs }: Tables): ManageStore {
     },
     async tally(query) {
       const { records } = await this.scan({ ...query, limit: Infinity });
-      const byStatus = [...groupBy(records, ({ status }) => status)];
+      const byStatus = [...Map.groupBy(records, ({ status }) => status)];
       return { counts: Object.fromEntries(byStatus.map(([status, own]) => [status, own.length])) };
     },
     async scan(query) {

@@ -1,5 +1,5 @@
 import type { Instant } from "@mesh/input";
-import { earliest, groupBy } from "../../model/collections.ts";
+import { earliest } from "../../model/collections.ts";
 import { flowOf, refusalsOf } from "../../model/job-state.ts";
 import { isDue, isQueued, isRetrying, queuedStateOf } from "../../model/phase.ts";
 import { type JobRecord, keyText } from "../../model/records.ts";
@@ -55,17 +55,17 @@ export function memoryMonitor(
       for (const job of queued().filter(({ work }) => wanted.has(work))) {
         ((await stateOf(job)) === "due" ? due : others).push(job);
       }
-      const byHandler = groupBy([...due, ...others], ({ work }) => work);
+      const byHandler = Map.groupBy([...due, ...others], ({ work }) => work);
       return count(works.flatMap((work) => byHandler.get(work)?.slice(0, limit) ?? []));
     },
     sampleQueued: () => count(queued()),
     async countRequeued(works) {
       const requeued = queued().filter((job) => isQueued(job) && job.history !== undefined);
-      const byHandler = groupBy(requeued, ({ work }) => work);
+      const byHandler = Map.groupBy(requeued, ({ work }) => work);
       return works.map((work) => ({ work, count: byHandler.get(work)?.length ?? 0 }));
     },
     async listRetries(handlers, limit) {
-      const byHandler = groupBy(queued().filter(isRetrying), ({ work }) => work);
+      const byHandler = Map.groupBy(queued().filter(isRetrying), ({ work }) => work);
       return handlers.flatMap(({ work }) =>
         (byHandler.get(work) ?? [])
           .map((job, n) => ({ job, place: (n * SHUFFLE.step) % SHUFFLE.period }))

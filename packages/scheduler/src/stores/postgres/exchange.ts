@@ -1,7 +1,7 @@
 import type { FlowLimits } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { FOREVER } from "@mesh/views";
-import { groupBy, interleave } from "../../model/collections.ts";
+import { interleave } from "../../model/collections.ts";
 import { isLeased } from "../../model/phase.ts";
 import type { JobKey, JobRecord, JobWrite } from "../../model/records.ts";
 import type { Row } from "../database.ts";
@@ -200,7 +200,7 @@ function argumentOf({ request, now, lastLimits }: Claim, options: ExchangeOption
   const queueOf = queueNames(request.queues);
   const handovers = new Set(request.handovers);
   const ends = request.writes.filter((write) => endsLease(write) && !handovers.has(write));
-  const freed = groupBy(ends, ({ before }) => queueOf(before.work));
+  const freed = Map.groupBy(ends, ({ before }) => queueOf(before.work));
   const queues = request.queues.map((queue) => {
     const { name, works, running, mayReserve, mayLease = true, successors = 0 } = queue;
     const { shareUsed, overtaken } = fairnessOf(queue, now);
@@ -240,9 +240,9 @@ function argumentOf({ request, now, lastLimits }: Claim, options: ExchangeOption
  */
 function jobsOf({ request, now }: Claim, rows: readonly Row[]): readonly ReservedJob[] {
   const queueOf = queueNames(request.queues);
-  const byQueue = groupBy(rows, (row) => queueOf(row.work as string));
+  const byQueue = Map.groupBy(rows, (row) => queueOf(row.work as string));
   const inTurns = Array.from(byQueue.values(), (own) =>
-    interleave([...groupBy(own, (row) => row.group_key as string).values()]),
+    interleave([...Map.groupBy(own, (row) => row.group_key as string).values()]),
   );
   const lease = { worker: request.worker, at: now, until: now + request.leaseMs };
   return interleave(inTurns).map((row) => {
@@ -256,7 +256,7 @@ const isInspection = (found: Inspection | RoundResult): found is Inspection => "
 function reportsOf({ request, now }: Claim, report: Report): readonly QueueReport[] {
   const queueOf = queueNames(request.queues);
   const ended = new Set(request.writes.map(({ before }) => before.worker && queueOf(before.work)));
-  const byQueue = groupBy(report.findings, ({ name }) => name);
+  const byQueue = Map.groupBy(report.findings, ({ name }) => name);
   return request.queues.map((queue) => {
     const { name } = queue;
     const findings = byQueue.get(name) ?? [];

@@ -1,5 +1,4 @@
 import { carryQueueStarts } from "@mesh/concurrency/internal";
-import { groupBy } from "../../model/collections.ts";
 import { factsOf } from "../../model/job-state.ts";
 import { type JobKey, type JobRecord, type KeptJobs, keyText } from "../../model/records.ts";
 import { type Columns, ignoreEnded, type Row, type Rows, type Run } from "../database.ts";
@@ -308,8 +307,8 @@ function recordSaver(
       const works = [{ columns: WORK, items: changes }];
       const found = await select<Scope & RateStarts>(send, sql.takeStarts, works);
       if (found.length === 0) return;
-      const byWork = groupBy(found, ({ work }) => work);
-      const own = groupBy(await findGroupLimits(database, send, found), ({ work }) => work);
+      const byWork = Map.groupBy(found, ({ work }) => work);
+      const own = Map.groupBy(await findGroupLimits(database, send, found), ({ work }) => work);
       const carried = changes.flatMap(({ work, ...rates }) => {
         const limits = new Map(own.get(work)?.map((one) => [one.groupKey, one.limits]));
         const starts = carryQueueStarts(byWork.get(work) ?? [], rates, limits, now());

@@ -1,4 +1,3 @@
-import { groupBy } from "../../model/collections.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import type { Row, Run } from "../database.ts";
 import type { Edge, JobDataEntry, JobDataStore } from "../job-data.ts";
@@ -95,7 +94,7 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
         );
         const ended = await send(sql.takeEnded, [limit]);
         let hasMore = watched.length > 0;
-        for (const [status, jobs] of groupBy(ended, (job) => job.status as string)) {
+        for (const [status, jobs] of Map.groupBy(ended, (job) => job.status as string)) {
           const changed = await on(sql.advance, jobs, "watched", EDGES, status);
           hasMore ||= changed.length >= EDGES;
         }

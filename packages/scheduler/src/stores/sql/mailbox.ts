@@ -1,5 +1,4 @@
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
-import { groupBy } from "../../model/collections.ts";
 import { type JobKey, keyText } from "../../model/records.ts";
 import { ignoreEnded } from "../database.ts";
 import type { JobDataEntry } from "../job-data.ts";
@@ -62,7 +61,7 @@ export function sqlMailbox(database: SqlDatabase, driver: JobDriver): Mailbox {
       const jobs = await select<JobKey>(run, sql.noticed, [limit]);
       if (jobs.length === 0) return [];
       const rows = await select<JobKey & JobDataEntry>(run, sql.unreadOfEach, [keyRows(jobs)]);
-      const byJob = groupBy(rows, keyText);
+      const byJob = Map.groupBy(rows, keyText);
       return jobs.map((job) => ({
         ...job,
         unread: (byJob.get(keyText(job)) ?? []).map(unreadMessageOf),

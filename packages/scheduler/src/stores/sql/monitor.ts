@@ -1,5 +1,5 @@
 import { FOREVER } from "@mesh/views";
-import { groupBy, sumOf } from "../../model/collections.ts";
+import { sumOf } from "../../model/collections.ts";
 import { groupKeyOf } from "../../model/flow-keys.ts";
 import { REFUSALS_PREFIX } from "../../model/job-state.ts";
 import type { Columns, Statement } from "../database.ts";
@@ -113,7 +113,7 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
  */
 function handlersWithUnreadDue(rows: readonly QueuedCount[], limit: number): ReadonlySet<string> {
   const works = new Set<string>();
-  for (const [work, own] of groupBy(rows, ({ work }) => work)) {
+  for (const [work, own] of Map.groupBy(rows, ({ work }) => work)) {
     const due = sumOf(own, ({ state, count }) => (state === "due" ? count : 0));
     if (due < limit && sumOf(own, ({ count }) => count) >= limit) works.add(work);
   }

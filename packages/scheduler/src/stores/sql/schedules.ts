@@ -1,5 +1,4 @@
 import type { Instant } from "@mesh/input";
-import { groupBy } from "../../model/collections.ts";
 import { LostRaceError } from "../../model/errors.ts";
 import type {
   EditResult,
@@ -263,7 +262,7 @@ async function loadFacts(
   const found: readonly Row[] = keys.length === 0 ? [] : await run(sql.loadRuns, [keyRows(keys)]);
   const loaded = new Map(found.map((row) => [`${row.run_namespace}/${row.run_id}`, row]));
   const blocked = await loadBlockedRuns(run, sql, schedules, BLOCKED_RUNS);
-  const blockedOf = groupBy(blocked, ({ scheduleUid = "" }) => scheduleUid);
+  const blockedOf = Map.groupBy(blocked, ({ scheduleUid = "" }) => scheduleUid);
   const now = database.now();
   const items = schedules
     .filter((_, i) => rows[i]?.isAhead)

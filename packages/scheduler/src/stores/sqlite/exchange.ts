@@ -1,6 +1,5 @@
 import { compareQueued } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
-import { groupBy } from "../../model/collections.ts";
 import { NO_GROUP } from "../../model/flow-keys.ts";
 import type { Rows, Run } from "../database.ts";
 import { type Exchange, type ServedQueue, storedFlags } from "../exchange.ts";
@@ -55,7 +54,7 @@ export function sqliteGroupWaker(database: SqlDatabase): JobDriver["wakeGroups"]
   const transactionOf = queueTransactions(database);
   const repair = async (send: Run, groups: readonly DueGroup[]): Promise<void> => {
     const now = database.now();
-    for (const [work, own] of groupBy(groups, ({ work }) => work)) {
+    for (const [work, own] of Map.groupBy(groups, ({ work }) => work)) {
       const works = [work];
       const served = own[0]?.queue ? { name: own[0].queue, works } : { name: work };
       const tx = await transactionOf({ send, now, expiredBy: now }, served);
