@@ -76,7 +76,7 @@ const layers = {
     "inspect",
     "worker schedules",
     "handlers",
-    "handlers/calls",
+    "handlers/steps",
     "handlers/execution",
     "jobs",
     "runtime",
@@ -192,10 +192,10 @@ module.exports = {
     ...packageTestArrows,
     ...packageLibraries,
     {
-      name: "calls-have-one-entry",
+      name: "steps-have-one-entry",
       severity: "error",
-      from: { path: "^packages/scheduler/src/", pathNot: "/handlers/calls/" },
-      to: { path: "/handlers/calls/", pathNot: "/calls/calls\\.ts$" },
+      from: { path: "^packages/scheduler/src/", pathNot: "/handlers/steps/" },
+      to: { path: "/handlers/steps/", pathNot: "/steps/calls\\.ts$" },
     },
     {
       name: "no-package-imports-an-app",

@@ -30,7 +30,7 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
     file: "jobs/src/policy/retry.ts",
     edit: ["if (at >= (deadlineOf(job)", "if (now >= (deadlineOf(job)"],
   },
-  "sibling-step-repeats": inScheduler("handlers/calls/close", "outcomes.pending.size > 0", "false"),
+  "sibling-step-repeats": inScheduler("handlers/steps/close", "outcomes.pending.size > 0", "false"),
   "wrapped-snooze-fails": inScheduler("handlers/ending", " && !steps.hasSnoozed()"),
   "run-due-holds-dependents": inScheduler(
     "service/run-due",
@@ -85,7 +85,7 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
   ),
   "children-outlive-parent": inScheduler("jobs/notices", 'cause === "ended"', "false"),
   "child-outcome-is-lost": inScheduler(
-    "handlers/calls/children",
+    "handlers/steps/children",
     "if (child !== undefined) return outcomeOf(child, bytes);",
   ),
   "retention-repeats-grandchildren": inScheduler(

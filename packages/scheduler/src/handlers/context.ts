@@ -17,13 +17,13 @@ import { EARLIER_IDS, type HandlerCalls, type Repeatable } from "../runtime/cont
 import { rethrowUnstorable } from "../stores/encoding-errors.ts";
 import { duration, durationMs } from "../validation/durations.ts";
 import { anyValue, check, nameUpTo } from "../validation/input.ts";
-import { createSteps } from "./calls/calls.ts";
 import { endHandler, failureOf } from "./ending.ts";
 import { encodeResult, parseNow } from "./execution/contracts.ts";
 import { leaseLost, SNOOZE } from "./execution/errors.ts";
 import { type Execution, type Reporter, type Steps, signalOf } from "./execution/execution.ts";
 import { duringFailover } from "./execution/outage.ts";
 import { createReporter } from "./execution/progress.ts";
+import { createSteps } from "./steps/calls.ts";
 
 const EXECUTION = Symbol("execution");
 type WithExecution = { readonly [EXECUTION]: Execution };

@@ -5,11 +5,11 @@ import type { AttemptEnding } from "../jobs/transitions.ts";
 import { earliest } from "../model/collections.ts";
 import { isPermanentError } from "../model/errors.ts";
 import { exitCodeOf, messageOf } from "../model/thrown.ts";
-import { NOT_WATCHED, nextTurn } from "./calls/calls.ts";
 import { SNOOZE } from "./execution/errors.ts";
 import { type Execution, type Steps, snoozeOf } from "./execution/execution.ts";
 import { type RateLimit, rateLimitOf } from "./execution/rate-limit.ts";
 import { retryAfterMsOf } from "./execution/retry-after.ts";
+import { NOT_WATCHED, nextTurn } from "./steps/calls.ts";
 
 export const NOT_COMMITTED =
   "the handler called complete, but that call failed or its transaction was not committed";

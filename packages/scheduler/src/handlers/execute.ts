@@ -6,12 +6,12 @@ import { asMeshHandler } from "../model/handler-frame.ts";
 import { helpFor, isObservable } from "../model/lost-values.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { parseValue } from "../validation/schema.ts";
-import { watcherOf } from "./calls/calls.ts";
 import { contextOf, enterHandler } from "./context.ts";
 import { endHandler, failureOf } from "./ending.ts";
 import { encodeResult, parseResult } from "./execution/contracts.ts";
 import { SNOOZE } from "./execution/errors.ts";
 import type { Execution } from "./execution/execution.ts";
+import { watcherOf } from "./steps/calls.ts";
 
 const SUCCESS = { status: "stopped", exitCode: 0 } as const;
 

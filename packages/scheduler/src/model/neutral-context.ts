@@ -5,7 +5,7 @@ const STORES_SYMBOL = "context_frame";
 
 const root = /* @__PURE__ */ emptyResource();
 
-/** Whose code is running, for the promise graph of `handlers/calls`. */
+/** Whose code is running, for the promise graph of `handlers/steps`. */
 export const running = { scope: undefined as object | undefined, isUnseen: false };
 
 /** Hides the promises that `run` makes from the promise graph. */

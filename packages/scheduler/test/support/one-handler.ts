@@ -1,5 +1,5 @@
 import { onTestFinished, vi } from "vitest";
-import { watchers } from "../../src/handlers/calls/calls.ts";
+import { watchers } from "../../src/handlers/steps/calls.ts";
 import type { HandlerContext } from "../../src/index.ts";
 import { inScope } from "../../src/model/neutral-context.ts";
 import { createTestScheduler } from "../../src/testing.ts";

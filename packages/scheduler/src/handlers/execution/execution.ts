@@ -64,7 +64,7 @@ export interface Supervisor {
   onHandlerEnd(execution: Execution, ending: AttemptEnding): void;
 }
 
-/** The steps and waits of an execution. `handlers/calls` implements them. */
+/** The steps and waits of an execution. `handlers/steps` implements them. */
 export interface Steps extends Pick<HandlerContext, "children" | "receive"> {
   step(name: string, run: (context: StepContext) => unknown, options?: StepOptions): Promise<never>;
   /**
