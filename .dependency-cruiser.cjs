@@ -87,6 +87,7 @@ const layers = {
     "stores",
     "validation",
     "model",
+    "errors",
   ],
 
   "packages/fleet": [

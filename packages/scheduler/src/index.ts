@@ -23,6 +23,15 @@ export type { BackfillQuery, RunsQuery, ScheduleCalls } from "./api/schedules.ts
 export type { MessageCalls, SendOptions, Sent } from "./api/send.ts";
 export type { SyncCalls, Synced, SyncOptions } from "./api/sync.ts";
 export type { FinishedJob, WaitCalls, WaitOptions } from "./api/wait-for.ts";
+export type { CallError, CallErrorCode, StoreErrorCode } from "./errors/errors.ts";
+export {
+  ChildFailedError,
+  isCallError,
+  isStoreError,
+  PermanentError,
+  StepTimeoutError,
+  StoreError,
+} from "./errors/errors.ts";
 export { RateLimitError } from "./handlers/execution/rate-limit.ts";
 export { RetryAfterError } from "./handlers/execution/retry-after.ts";
 export { toExpress } from "./http/handler.ts";
@@ -35,15 +44,6 @@ export type { JobWait } from "./inspect/why-job.ts";
 export type { BulkFilter } from "./manage/bulk.ts";
 export { type ContextOf, defineWork } from "./model/contract.ts";
 export type { EnqueuedJob, JobId, JobView, TypedJobView, When } from "./model/enqueued-job.ts";
-export type { CallError, CallErrorCode, StoreErrorCode } from "./model/errors.ts";
-export {
-  ChildFailedError,
-  isCallError,
-  isStoreError,
-  PermanentError,
-  StepTimeoutError,
-  StoreError,
-} from "./model/errors.ts";
 export type { SchedulerEvent } from "./model/events.ts";
 export type {
   CompleteOptions,

@@ -1,5 +1,5 @@
 import type { Instant } from "@mesh/input";
-import { typeError } from "./model/errors.ts";
+import { typeError } from "./errors/errors.ts";
 import type { StoreWarning } from "./stores/notifications.ts";
 import { batchWrites } from "./stores/postgres/batch-writes.ts";
 import { callerEnqueue } from "./stores/postgres/caller-enqueue.ts";

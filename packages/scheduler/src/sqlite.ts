@@ -1,5 +1,5 @@
 import { type Instant, mapOf, quote } from "@mesh/input";
-import { typeError } from "./model/errors.ts";
+import { typeError } from "./errors/errors.ts";
 import type { Statement } from "./stores/database.ts";
 import { worksOf } from "./stores/notifications.ts";
 import type { JobDriver } from "./stores/sql/dialect.ts";

@@ -1,6 +1,6 @@
 import type { Check } from "@mesh/input";
 import { flag, isLabel, isPlainMap, mapOf, oneOf, quote, wholeNumber } from "@mesh/input";
-import { typeError } from "../model/errors.ts";
+import { typeError } from "../errors/errors.ts";
 import type { JobKey, ScheduleKey } from "../model/records.ts";
 import { identityOf } from "../model/schedule.ts";
 import type { Definitions } from "../runtime/context.ts";

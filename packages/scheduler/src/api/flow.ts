@@ -1,9 +1,9 @@
 import { nearestName, quote } from "@mesh/input";
 import { FOREVER } from "@mesh/views";
+import { typeError, unknownJob } from "../errors/errors.ts";
 import { knownRecords } from "../inspect/queue-names.ts";
 import { explainJobWait, type JobWait } from "../inspect/why-job.ts";
 import type { Defined, When } from "../model/enqueued-job.ts";
-import { typeError, unknownJob } from "../model/errors.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
 import type { WorkByName } from "../model/handler-context.ts";
 import type { Runtime } from "../runtime/context.ts";

@@ -1,3 +1,4 @@
+import { rangeError, unknownJob } from "../errors/errors.ts";
 import { checkFilter } from "../inspect/filter.ts";
 import type { JobCounts, JobsPage, JobsQuery } from "../inspect/list.ts";
 import { countJobs, listJobs } from "../inspect/list.ts";
@@ -37,7 +38,6 @@ import type {
   TypedJobView,
   When,
 } from "../model/enqueued-job.ts";
-import { rangeError, unknownJob } from "../model/errors.ts";
 import type { Handler } from "../model/handler.ts";
 import type { WorkByName } from "../model/handler-context.ts";
 import { readJob } from "../model/job-state.ts";

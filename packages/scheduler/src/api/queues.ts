@@ -1,9 +1,9 @@
 import type { FlowLimits, GroupLimitChanges, GroupLimits, LimitChanges } from "@mesh/concurrency";
 import { checkGroupLimitChanges, checkLimitChanges, patchOf } from "@mesh/concurrency/internal";
 import { describeProblems, nearestName } from "@mesh/input";
+import { rangeError, typeError } from "../errors/errors.ts";
 import { knownRecords } from "../inspect/queue-names.ts";
 import type { Defined } from "../model/enqueued-job.ts";
-import { rangeError, typeError } from "../model/errors.ts";
 import { groupKeyOf, groupOfKey, groupPathOf } from "../model/flow-keys.ts";
 import { type QueueView, readQueues } from "../monitor/queues.ts";
 import type { Runtime } from "../runtime/context.ts";

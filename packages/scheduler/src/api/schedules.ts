@@ -1,9 +1,9 @@
 import type { Interval } from "@mesh/concurrency";
 import { type Diagnostic, type Instant, nearestName, problem, quote } from "@mesh/input";
+import { typeError } from "../errors/errors.ts";
 import { type RunView, runView, type ScheduleView, scheduleView } from "../inspect/views.ts";
 import { explainWhy } from "../inspect/why-schedule.ts";
 import type { When } from "../model/enqueued-job.ts";
-import { typeError } from "../model/errors.ts";
 import type { ScheduleKey } from "../model/records.ts";
 import { identityOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";

@@ -1,7 +1,7 @@
 import { mapOf, quote } from "@mesh/input";
+import { rangeError, typeError, unknownJob } from "../errors/errors.ts";
 import type { MessageName, MessageValue } from "../model/contract.ts";
 import type { Defined } from "../model/enqueued-job.ts";
-import { rangeError, typeError, unknownJob } from "../model/errors.ts";
 import { describeRefusal, encodeOrRefuse, parseStoredValue } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { MAX_MESSAGE_BYTES, MAX_UNREAD } from "../stores/waits.ts";

@@ -1,6 +1,6 @@
 import { type Diagnostic, quote } from "@mesh/input";
+import { typeError } from "../errors/errors.ts";
 import { checkStoredInput } from "../jobs/input-checks.ts";
-import { typeError } from "../model/errors.ts";
 import type { ScheduleFacts } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { CronJobInput, PreparedSchedule } from "../schedules/edit.ts";

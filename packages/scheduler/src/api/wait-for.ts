@@ -1,10 +1,10 @@
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
+import { rangeError, StoreError, unknownJob } from "../errors/errors.ts";
 import { type JobDetails, jobDetails } from "../inspect/views.ts";
 import { type UnreadView, unreadView } from "../inspect/wait-views.ts";
 import { expectedJobs } from "../jobs/requests.ts";
 import type { JobId } from "../model/enqueued-job.ts";
-import { rangeError, StoreError, unknownJob } from "../model/errors.ts";
 import { isInHandler } from "../model/handler-frame.ts";
 import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import { MAX_TIMER_MS } from "../runtime/clock.ts";

@@ -1,7 +1,7 @@
 import { performance } from "node:perf_hooks";
 import { mergeDefaults } from "@mesh/jobs/internal";
+import { typeError } from "../errors/errors.ts";
 import { isContract } from "../model/contract.ts";
-import { typeError } from "../model/errors.ts";
 import type {
   Handler,
   JobDefaults,

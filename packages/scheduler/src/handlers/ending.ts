@@ -1,10 +1,10 @@
 // Turns the end of a handler into the ending of its attempt, and gives that to the worker.
 
+import { isPermanentError } from "../errors/errors.ts";
+import { exitCodeOf, messageOf } from "../errors/thrown.ts";
 import { refusedEnding } from "../jobs/rate-limits.ts";
 import type { AttemptEnding } from "../jobs/transitions.ts";
 import { earliest } from "../model/collections.ts";
-import { isPermanentError } from "../model/errors.ts";
-import { exitCodeOf, messageOf } from "../model/thrown.ts";
 import { SNOOZE } from "./execution/errors.ts";
 import { type Execution, type Steps, snoozeOf } from "./execution/execution.ts";
 import { type RateLimit, rateLimitOf } from "./execution/rate-limit.ts";

@@ -1,5 +1,5 @@
+import { PermanentError } from "../errors/errors.ts";
 import type { AttemptEnding } from "../jobs/transitions.ts";
-import { PermanentError } from "../model/errors.ts";
 import type { Handler, JobContext, Middleware, WorkDefinition } from "../model/handler.ts";
 import type { AnyHandler } from "../model/handler-context.ts";
 import { asMeshHandler } from "../model/handler-frame.ts";

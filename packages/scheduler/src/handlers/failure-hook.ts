@@ -1,5 +1,6 @@
+import { PermanentError } from "../errors/errors.ts";
+import { errorFrom } from "../errors/stored-error.ts";
 import { isContract } from "../model/contract.ts";
-import { PermanentError } from "../model/errors.ts";
 import { hookNameOf } from "../model/failure-hook.ts";
 import type { WorkDefinition } from "../model/handler.ts";
 import type {
@@ -9,7 +10,6 @@ import type {
   WorkByName,
 } from "../model/handler-context.ts";
 import { factsOf } from "../model/job-state.ts";
-import { errorFrom } from "../model/stored-error.ts";
 import { executionOf } from "./context.ts";
 import { hookEnqueueCalls } from "./hook-enqueue.ts";
 

@@ -1,5 +1,5 @@
 import { describeProblems, quote, unknownName } from "@mesh/input";
-import { isCallError, isStoreError, typeError } from "../model/errors.ts";
+import { isCallError, isStoreError, typeError } from "../errors/errors.ts";
 
 export type Query = Readonly<Record<string, string>>;
 

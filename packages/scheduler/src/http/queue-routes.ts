@@ -5,6 +5,7 @@ import { type ChartRange, FILTERS_OF_ROUTE } from "@mesh/views";
 import type { FlowCalls } from "../api/flow.ts";
 import type { DeleteCalls, ManageCalls, PromoteCalls } from "../api/jobs.ts";
 import type { GroupScope, QueueCalls } from "../api/queues.ts";
+import { typeError } from "../errors/errors.ts";
 import { cached } from "../inspect/cache.ts";
 import {
   DASHBOARD_FIELDS,
@@ -21,7 +22,6 @@ import {
 } from "../inspect/list-page.ts";
 import { type BulkFilter, type BulkVerb, bulkStep } from "../manage/bulk.ts";
 import { readRefusals } from "../manage/refusals.ts";
-import { typeError } from "../model/errors.ts";
 import type { JobHandlers } from "../model/handler-context.ts";
 import { RANGES } from "../model/tally.ts";
 import { readSeries } from "../monitor/activity.ts";

@@ -7,6 +7,7 @@ import {
   type RunsQuery,
   type ScheduleCalls,
 } from "../api/schedules.ts";
+import { rangeError, typeError } from "../errors/errors.ts";
 import { attentionOf, stripsOf } from "../inspect/attention.ts";
 import { clearCache } from "../inspect/cache.ts";
 import { isoText, jobPage, type Naming, withHoldups } from "../inspect/job-page.ts";
@@ -14,7 +15,6 @@ import { jobRows } from "../inspect/list.ts";
 import { readHistory } from "../inspect/schedule-history.ts";
 import { readSchedulePage } from "../inspect/schedule-page.ts";
 import { loadMissedSpecs, type RunView, reasonText, runView } from "../inspect/views.ts";
-import { rangeError, typeError } from "../model/errors.ts";
 import type { ScheduleKey } from "../model/records.ts";
 import { identityOf } from "../model/schedule.ts";
 import { findUnserved } from "../monitor/unserved.ts";

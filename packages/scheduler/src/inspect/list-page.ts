@@ -1,6 +1,6 @@
 import type { FailureGroup, FailureGroups, JobList, JobStatus, JobTotals } from "@mesh/views";
+import { lastErrorOf } from "../jobs/error-pattern.ts";
 import { sumOf } from "../model/collections.ts";
-import { lastErrorOf } from "../model/error-pattern.ts";
 import { storedState } from "../model/job-state.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";

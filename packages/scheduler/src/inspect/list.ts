@@ -1,7 +1,7 @@
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import type { JobRow } from "@mesh/views";
+import { typeError } from "../errors/errors.ts";
 import { sumOf } from "../model/collections.ts";
-import { typeError } from "../model/errors.ts";
 import { flowColumns } from "../model/flow-keys.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { parseStoredValue } from "../model/values.ts";

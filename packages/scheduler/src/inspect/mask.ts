@@ -1,7 +1,7 @@
 // Masks credentials and the fields of the `redact` option in data, and their values in free text.
 
 import { inspect } from "node:util";
-import { isCredential, REDACTED as MASK, withoutCredentials } from "../model/credentials.ts";
+import { isCredential, REDACTED as MASK, withoutCredentials } from "../errors/credentials.ts";
 import type { Scrub } from "../model/values.ts";
 
 /** Returns a copy of a JSON value without hidden fields and their values. */

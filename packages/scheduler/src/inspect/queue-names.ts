@@ -1,5 +1,5 @@
 import { nearestName } from "@mesh/input";
-import { rangeError, typeError } from "../model/errors.ts";
+import { rangeError, typeError } from "../errors/errors.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { HandlerRecord } from "../stores/flow.ts";
 import { type QueueDirectory, queueDirectory } from "../stores/queue-directory.ts";

@@ -9,7 +9,7 @@ import { planBackfill } from "@mesh/concurrency/internal";
 import { timetable } from "@mesh/cron";
 import { type Instant, quote } from "@mesh/input";
 import { FOREVER, type HistoryRow, type RunCause } from "@mesh/views";
-import { typeError } from "../model/errors.ts";
+import { typeError } from "../errors/errors.ts";
 import { isBlocked } from "../model/phase.ts";
 import type { LedgerRecord, Pause, ScheduleKey, ScheduleRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";

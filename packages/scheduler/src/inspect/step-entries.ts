@@ -2,7 +2,7 @@
 
 import type { JobWaitFor } from "@mesh/jobs";
 import type { WaitRow } from "@mesh/views";
-import { isCredential } from "../model/credentials.ts";
+import { isCredential } from "../errors/credentials.ts";
 import { BOOKKEEPING, type Created, type Tries } from "../model/journal-entries.ts";
 import { dueAtOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";

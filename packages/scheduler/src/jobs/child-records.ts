@@ -1,7 +1,7 @@
 import type { FlowLimits } from "@mesh/concurrency";
 import { quote } from "@mesh/input";
+import { rangeError, typeError } from "../errors/errors.ts";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
-import { rangeError, typeError } from "../model/errors.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import { factsOf, flowOf } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";

@@ -1,4 +1,4 @@
-import { rangeError } from "../model/errors.ts";
+import { rangeError } from "../errors/errors.ts";
 import { factsOf } from "../model/job-state.ts";
 import type { JobKey, JobRecord } from "../model/records.ts";
 import { byKeyText, keyText } from "../model/records.ts";

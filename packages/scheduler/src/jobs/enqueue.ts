@@ -2,8 +2,8 @@ import { debouncedDueAt, mayHaveSeconds, scheduleOfRun } from "@mesh/concurrency
 import { type Instant, isLabel, parseInstant, quote } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
 import { deadlineWithDelay } from "@mesh/jobs/internal";
+import { rangeError, typeError } from "../errors/errors.ts";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
-import { rangeError, typeError } from "../model/errors.ts";
 import { DEFAULT_INPUT_BYTES, encodeInput } from "../model/input.ts";
 import { newRecord, type RunFacts, type WorkSpec } from "../model/job-state.ts";
 import { asBlocked } from "../model/phase.ts";

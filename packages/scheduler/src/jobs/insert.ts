@@ -2,7 +2,7 @@ import { type Debounce, debouncedDueAt } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { postponedDeadline } from "@mesh/jobs/internal";
-import { rangeError, StoreError } from "../model/errors.ts";
+import { rangeError, StoreError } from "../errors/errors.ts";
 import { factsOf, flowOf, readJob, storedState } from "../model/job-state.ts";
 import { dueAtOf, isActive, isBlocked } from "../model/phase.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";

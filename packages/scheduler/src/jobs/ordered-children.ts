@@ -1,4 +1,4 @@
-import { rangeError } from "../model/errors.ts";
+import { rangeError } from "../errors/errors.ts";
 import { factsOf, flowOf } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
 import { NO_CALL } from "../model/waits.ts";

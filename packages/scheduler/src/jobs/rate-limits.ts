@@ -2,10 +2,10 @@
 
 import type { Instant } from "@mesh/input";
 import { addRefusal, extraDelayMs, isPersistent } from "@mesh/jobs/internal";
+import { headlineOf } from "../errors/thrown.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import { flowOf, refusalsOf } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
-import { headlineOf } from "../model/thrown.ts";
 import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Scope } from "../stores/flow.ts";

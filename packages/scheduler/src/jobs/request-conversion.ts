@@ -3,8 +3,8 @@
 
 import { type Instant, quote } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
+import { isCallError, unknownJob } from "../errors/errors.ts";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
-import { isCallError, unknownJob } from "../model/errors.ts";
 import type { SchedulerEvent } from "../model/events.ts";
 import { parseExactJson } from "../model/exact-json.ts";
 import { readJob } from "../model/job-state.ts";

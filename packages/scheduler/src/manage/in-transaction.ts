@@ -1,5 +1,5 @@
+import { StoreError, unknownJob } from "../errors/errors.ts";
 import { loadUnreserved } from "../jobs/transitions.ts";
-import { StoreError, unknownJob } from "../model/errors.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { checkDeletable } from "./rewrite.ts";

@@ -1,8 +1,8 @@
 import type { Instant } from "@mesh/input";
 import { deadlineOf } from "@mesh/jobs";
 import { awaitsFirstStart, rescheduleJob } from "@mesh/jobs/internal";
+import { rangeError, typeError, unknownJob } from "../errors/errors.ts";
 import { loadUnreserved } from "../jobs/transitions.ts";
-import { rangeError, typeError, unknownJob } from "../model/errors.ts";
 import { type EnqueuedSpec, factsOf, flowOf, readJob, refusalsOf } from "../model/job-state.ts";
 import { dueAtOf, isBlocked, isDue, isQueued } from "../model/phase.ts";
 import type { JobKey, JobRecord } from "../model/records.ts";

@@ -1,11 +1,11 @@
 import { quote } from "@mesh/input";
 import { isStateError, type RetryEvent } from "@mesh/jobs";
+import { isStoreError, rangeError } from "../errors/errors.ts";
 import { unmetDependencies } from "../jobs/blocked-jobs.ts";
 import { takeTurns } from "../jobs/blocked-runs.ts";
 import { keyHolders } from "../jobs/insert.ts";
 import { followNotices } from "../jobs/notices.ts";
 import { isSameJob, loadUnreserved } from "../jobs/transitions.ts";
-import { isStoreError, rangeError } from "../model/errors.ts";
 import { reopenedEvent } from "../model/events.ts";
 import { factsOf, flowOf, parentOf, requestedDeadlineOf } from "../model/job-state.ts";
 import { asBlocked, isActive } from "../model/phase.ts";

@@ -1,5 +1,5 @@
 import { isStateError } from "@mesh/jobs";
-import { rangeError } from "../model/errors.ts";
+import { rangeError } from "../errors/errors.ts";
 import { isChild, parentOf } from "../model/job-state.ts";
 import { isFinished } from "../model/phase.ts";
 import {

@@ -2,7 +2,8 @@
 // which SQL can read, beside the paths of the parts that JSON has no type for.
 
 import { isPlainMap, setOwn } from "@mesh/input";
-import { withoutCredentials } from "./credentials.ts";
+import { withoutCredentials } from "../errors/credentials.ts";
+import { headlineOf } from "../errors/thrown.ts";
 import {
   asLost,
   failureOf,
@@ -12,7 +13,6 @@ import {
   tagOf,
   typeOfLost,
 } from "./lost-values.ts";
-import { headlineOf } from "./thrown.ts";
 
 export type Path = readonly (string | number)[];
 

@@ -2,8 +2,8 @@
 
 import { pointerTo, problem } from "@mesh/input";
 import { JobSpecError } from "@mesh/jobs";
+import { rangeError } from "../errors/errors.ts";
 import { decodeValue, encodeValue, type Refusal, type TypeMarks } from "./encoder.ts";
-import { rangeError } from "./errors.ts";
 
 interface WithInput {
   readonly input?: unknown;

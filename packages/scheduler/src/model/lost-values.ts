@@ -1,7 +1,7 @@
 // JSON silently turns many objects into `{}`. A step may return one that its handler never uses, as
 // in `step("ping", () => fetch(url))`, so there only its use is an error.
 
-import { PermanentError } from "./errors.ts";
+import { PermanentError } from "../errors/errors.ts";
 import { onInstanceTest } from "./instance-tests.ts";
 
 /** A part of a step's result that was not stored. */

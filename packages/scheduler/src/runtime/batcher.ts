@@ -1,4 +1,4 @@
-import { isStoreError } from "../model/errors.ts";
+import { isStoreError } from "../errors/errors.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { MAX_WRITE_BYTES } from "../model/sizes.ts";
 import { waitAtMost } from "./clock.ts";

@@ -1,5 +1,5 @@
 import type { Instant } from "@mesh/input";
-import { isStoreError } from "../model/errors.ts";
+import { isStoreError } from "../errors/errors.ts";
 import { withError } from "../model/events.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { type Cancel, type Clock, systemClock } from "./clock.ts";

@@ -2,7 +2,7 @@ import { baseOf, type Interval } from "@mesh/concurrency";
 import { type BackfillPlan, planBackfill } from "@mesh/concurrency/internal";
 import { timetable } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
-import { rangeError } from "../model/errors.ts";
+import { rangeError } from "../errors/errors.ts";
 import type { SchedulerEvent } from "../model/events.ts";
 import type { ScheduleKey } from "../model/records.ts";
 import { scheduleFields, scheduleLabel, stateOf, utc } from "../model/schedule.ts";

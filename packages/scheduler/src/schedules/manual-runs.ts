@@ -11,11 +11,11 @@ import { timetable } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
 import { backoffLimitOf, checkUnusedDelays } from "@mesh/jobs/internal";
+import { rangeError } from "../errors/errors.ts";
 import { takeTurns } from "../jobs/blocked-runs.ts";
 import { recordOfJob } from "../jobs/enqueue.ts";
 import { keyHolders } from "../jobs/insert.ts";
 import { givenSpecOf } from "../jobs/late-defaults.ts";
-import { rangeError } from "../model/errors.ts";
 import { decodeInput, MAX_INPUT_BYTES } from "../model/input.ts";
 import {
   type EnqueuedSpec,

@@ -1,7 +1,7 @@
 // The rules for schedules that have an owner, which `sync` and the control plane share.
 
 import { quote } from "@mesh/input";
-import { typeError } from "../model/errors.ts";
+import { typeError } from "../errors/errors.ts";
 import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/records.ts";
 import { scheduleLabel } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";

@@ -1,5 +1,5 @@
 import type { Instant } from "@mesh/input";
-import { isCallError, typeError } from "../model/errors.ts";
+import { isCallError, typeError } from "../errors/errors.ts";
 import type { NewsListener, StoreWarning, Topic } from "./notifications.ts";
 
 /** Runs one SQL statement and returns its rows, in a transaction or with its own commit. */

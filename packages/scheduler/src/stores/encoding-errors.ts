@@ -1,8 +1,8 @@
 // A PostgreSQL database that is not UTF8 rejects the characters that its encoding lacks. Mesh does
 // not install in such a database, but opens one that already has its tables.
 
-import { PermanentError, typeError } from "../model/errors.ts";
-import { fieldOf } from "../model/thrown.ts";
+import { PermanentError, typeError } from "../errors/errors.ts";
+import { fieldOf } from "../errors/thrown.ts";
 
 /** The encoding lacks a character (22P05), or bytes are invalid in `client_encoding` (22021). */
 const UNTRANSLATABLE = /^(22P05|22021)$/;

@@ -12,8 +12,8 @@ import {
   utf8Length,
   wholeNumber,
 } from "@mesh/input";
+import { rangeError, typeError } from "../errors/errors.ts";
 import { sizeRefusal } from "../model/encoder.ts";
-import { rangeError, typeError } from "../model/errors.ts";
 import { DEFAULT_INPUT_BYTES, type InputLimit, inputTooLarge } from "../model/input.ts";
 import type { WorkSpec } from "../model/job-state.ts";
 import { DEFAULT_NAMESPACE } from "../model/records.ts";

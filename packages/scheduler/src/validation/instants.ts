@@ -1,6 +1,6 @@
 import { type Instant, isInstant, parseInstant, quote } from "@mesh/input";
+import { rangeError } from "../errors/errors.ts";
 import type { When } from "../model/enqueued-job.ts";
-import { rangeError } from "../model/errors.ts";
 
 /** Epoch seconds of the years 2001 to 2286. As milliseconds they would all be in early 1970. */
 const EPOCH_SECONDS = { min: 1e9, max: 1e10 };

@@ -1,5 +1,6 @@
 import { startWindowMs } from "@mesh/jobs/internal";
 import { summarizeError } from "@mesh/views";
+import { fieldOf, messageOf } from "../errors/thrown.ts";
 import { attemptNumber } from "../handlers/context.ts";
 import { type AttemptEnding, endOf } from "../jobs/transitions.ts";
 import { jobEvent } from "../model/events.ts";
@@ -8,7 +9,6 @@ import { decodeInput } from "../model/input.ts";
 import { readJob } from "../model/job-state.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import type { JobRecord } from "../model/records.ts";
-import { fieldOf, messageOf } from "../model/thrown.ts";
 import { parseStoredValue } from "../model/values.ts";
 import { advanceJob } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";

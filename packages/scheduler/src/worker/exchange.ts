@@ -1,7 +1,6 @@
-import { isStoreError } from "../model/errors.ts";
+import { isStoreError } from "../errors/errors.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import type { JobRecord } from "../model/records.ts";
-import { transientSet } from "../model/transient-set.ts";
 import type { Cancel } from "../runtime/clock.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
 import type { ExchangeResult, ReservedJob, ServedQueue } from "../stores/exchange.ts";
@@ -28,6 +27,7 @@ import { noteClaim } from "./stalls.ts";
 import { startLeased } from "./start.ts";
 import { hasSlot, type PendingWrite, type WorkerState } from "./state.ts";
 import { addSuccessors, releaseSuccessors } from "./successors.ts";
+import { transientSet } from "./transient-set.ts";
 
 // The worker's main cycle. An exchange is one round trip to the store, which writes the pending
 // results and claims Jobs for every due queue. Several exchanges can be in flight, so that a free

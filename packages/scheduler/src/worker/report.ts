@@ -1,5 +1,7 @@
 import { currentTask } from "@mesh/jobs";
 import { lateSuccess } from "@mesh/jobs/internal";
+import { isStoreError, StoreError } from "../errors/errors.ts";
+import { headlineOf, messageOf } from "../errors/thrown.ts";
 import { NOT_COMMITTED } from "../handlers/ending.ts";
 import type { AttemptEnding, Sent } from "../jobs/transitions.ts";
 import {
@@ -12,12 +14,10 @@ import {
   sendEvents,
   stateForSuccess,
 } from "../jobs/transitions.ts";
-import { isStoreError, StoreError } from "../model/errors.ts";
 import { jobEvent } from "../model/events.ts";
 import { flowOf, readJob, taskAt } from "../model/job-state.ts";
 import { isClaimed } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
-import { headlineOf, messageOf } from "../model/thrown.ts";
 import { placeOf } from "../model/waits.ts";
 import { withoutClaim } from "../model/writes.ts";
 import { batched } from "../runtime/batcher.ts";

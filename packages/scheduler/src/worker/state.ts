@@ -4,12 +4,12 @@ import type { Pauser } from "../jobs/rate-limits.ts";
 import type { AttemptEnding, PendingEvent, Sent } from "../jobs/transitions.ts";
 import type { Handler } from "../model/handler.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
-import type { TransientSet } from "../model/transient-set.ts";
 import type { Cancel, Clock } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Scope } from "../stores/flow.ts";
 import type { Pace } from "./pace.ts";
 import type { Queue, Queues } from "./queues.ts";
+import type { TransientSet } from "./transient-set.ts";
 
 export interface WorkerOptions {
   /** The name under which this process claims. */

@@ -1,6 +1,5 @@
 import type { Instant } from "@mesh/input";
 import { pauserOf } from "../jobs/rate-limits.ts";
-import { transientSet } from "../model/transient-set.ts";
 import { batched } from "../runtime/batcher.ts";
 import { every, sleep, waitAtMost } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -31,6 +30,7 @@ import { eventSender } from "./report.ts";
 import { siblingsOf } from "./siblings.ts";
 import { stallWatcher } from "./stalls.ts";
 import type { ActiveExecution, WorkerOptions, WorkerState } from "./state.ts";
+import { transientSet } from "./transient-set.ts";
 
 /** Runs Jobs in this process. */
 export interface Worker {

@@ -1,4 +1,5 @@
 import { describe, expect, it, onTestFinished } from "vitest";
+import { StoreError } from "../../src/errors/errors.ts";
 import { definitionsOf } from "../../src/handlers/definitions.ts";
 import {
   createScheduler,
@@ -6,7 +7,6 @@ import {
   type JobHandlers,
   type SchedulerEvent,
 } from "../../src/index.ts";
-import { StoreError } from "../../src/model/errors.ts";
 import { type Clock, systemClock } from "../../src/runtime/clock.ts";
 import { startBackground, workerOptions } from "../../src/service/background.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";

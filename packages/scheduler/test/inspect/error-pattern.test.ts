@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
+import { messageOf } from "../../src/errors/thrown.ts";
 import type { HandlerContext } from "../../src/index.ts";
-import { lastErrorOf } from "../../src/model/error-pattern.ts";
-import { messageOf } from "../../src/model/thrown.ts";
+import { lastErrorOf } from "../../src/jobs/error-pattern.ts";
 import { createTestScheduler } from "../../src/testing.ts";
 
 it.each([

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { errorFrom } from "../../src/model/stored-error.ts";
-import { headlineOf, messageOf } from "../../src/model/thrown.ts";
+import { errorFrom } from "../../src/errors/stored-error.ts";
+import { headlineOf, messageOf } from "../../src/errors/thrown.ts";
 import { FAILING, placesOf, spreadError } from "../contracts/credentials.ts";
 import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 

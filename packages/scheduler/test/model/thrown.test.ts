@@ -1,7 +1,7 @@
 import { runInNewContext } from "node:vm";
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { messageOf } from "../../src/model/thrown.ts";
+import { messageOf } from "../../src/errors/thrown.ts";
 
 const refused = Object.assign(new Error("cannot connect"), { code: "ECONNREFUSED" });
 const long = "ж".repeat(100_000);

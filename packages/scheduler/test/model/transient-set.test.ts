@@ -2,7 +2,7 @@ import { GCProfiler, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { transientSet } from "../../src/model/transient-set.ts";
+import { transientSet } from "../../src/worker/transient-set.ts";
 
 it("has the members of a Set, in the same order", () => {
   const steps = fc.array(fc.tuple(fc.constantFrom("add", "delete"), fc.nat(9)), { minLength: 30 });

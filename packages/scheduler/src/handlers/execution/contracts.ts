@@ -2,10 +2,10 @@
 // `messages`.
 
 import { quote } from "@mesh/input";
-import { PermanentError, typeError } from "../../model/errors.ts";
+import { PermanentError, typeError } from "../../errors/errors.ts";
+import { headlineOf } from "../../errors/thrown.ts";
 import { jobEvent } from "../../model/events.ts";
 import type { WorkDefinition } from "../../model/handler.ts";
-import { headlineOf } from "../../model/thrown.ts";
 import { encodeOutcome, errorOf, MAX_RESULT_BYTES } from "../../model/values.ts";
 import { messageSchemaOf, parseValue } from "../../validation/schema.ts";
 import { fatal, SNOOZE } from "./errors.ts";

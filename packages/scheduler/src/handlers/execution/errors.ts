@@ -1,6 +1,6 @@
 // The errors that the functions of a handler's context throw to the handler.
 
-import { isCallError, PermanentError } from "../../model/errors.ts";
+import { isCallError, PermanentError } from "../../errors/errors.ts";
 
 /**
  * The sentinel that `snooze` returns. A step whose function returns it stores no result, and throws

@@ -2,7 +2,7 @@
 // over. If the lease ends first, they reject, and the attempt does not count as a failure.
 
 import type { Instant } from "@mesh/input";
-import { isStoreError, StoreError } from "../../model/errors.ts";
+import { isStoreError, StoreError } from "../../errors/errors.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
 import { sleep } from "../../model/real-timers.ts";
 import { type Execution, signalOf } from "./execution.ts";

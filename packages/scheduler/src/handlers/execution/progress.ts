@@ -1,5 +1,5 @@
 import { quote } from "@mesh/input";
-import { typeError } from "../../model/errors.ts";
+import { typeError } from "../../errors/errors.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
 import { describeRefusal, encodeOrRefuse } from "../../model/values.ts";
 import { escapeNonAscii, isEncodingError } from "../../stores/encoding-errors.ts";

@@ -2,7 +2,7 @@
 // condition, and ends with an outcome that is stored. `perform.ts` runs calls.
 
 import { type Diagnostic, describeProblems, type Instant, mapOf } from "@mesh/input";
-import { PermanentError } from "../../model/errors.ts";
+import { PermanentError } from "../../errors/errors.ts";
 import type { Position } from "../../model/journal-entries.ts";
 import { keyName, satisfying } from "../../validation/input.ts";
 import type { Unmet } from "../execution/execution.ts";

@@ -4,14 +4,14 @@
 import { type Instant, mapOf, oneOf, quote } from "@mesh/input";
 import { budgetOf, type ChildrenFacts, decideChildren } from "@mesh/jobs/internal";
 import { summarizeError } from "@mesh/views";
+import { ChildFailedError, PermanentError } from "../../errors/errors.ts";
+import { errorFrom } from "../../errors/stored-error.ts";
 import { fingerprintsOf, firstIndexesOf } from "../../jobs/child-lists.ts";
 import { childIdOf } from "../../jobs/child-records.ts";
 import { decodeValue, type TypeMarks } from "../../model/encoder.ts";
 import type { EnqueuedJob } from "../../model/enqueued-job.ts";
-import { ChildFailedError, PermanentError } from "../../model/errors.ts";
 import type { ChildOutcome, ChildrenOptions } from "../../model/handler-context.ts";
 import { type Created, callName, type Position } from "../../model/journal-entries.ts";
-import { errorFrom } from "../../model/stored-error.ts";
 import { decodeOutcome } from "../../model/values.ts";
 import { NO_TIMEOUT } from "../../model/waits.ts";
 import { type ChildSummary, hasFailed } from "../../stores/child-summaries.ts";

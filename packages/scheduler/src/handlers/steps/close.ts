@@ -1,7 +1,7 @@
 // Ends the calls of a handler that has returned or thrown, and stores what a replay needs.
 
 import { quote } from "@mesh/input";
-import { PermanentError } from "../../model/errors.ts";
+import { PermanentError } from "../../errors/errors.ts";
 import { waitAtMost } from "../../runtime/clock.ts";
 import { type Steps, signalOf, snoozeOf } from "../execution/execution.ts";
 import { rateLimitOf } from "../execution/rate-limit.ts";

@@ -4,7 +4,8 @@
 
 import { quote } from "@mesh/input";
 import { roundOf } from "@mesh/jobs/internal";
-import { PermanentError } from "../../model/errors.ts";
+import { PermanentError } from "../../errors/errors.ts";
+import { causesOf } from "../../errors/thrown.ts";
 import {
   type Origin,
   type Position,
@@ -12,21 +13,6 @@ import {
   type Tries,
   triesName,
 } from "../../model/journal-entries.ts";
-import {
-  copyError,
-  decodeError,
-  errorClasses,
-  type Flaw,
-  missingError,
-} from "../../model/replayed-error.ts";
-import {
-  type Failure,
-  type Overtaker,
-  orderOf,
-  readFailures,
-  segmentName,
-} from "../../model/stored-failures.ts";
-import { causesOf } from "../../model/thrown.ts";
 import { definitionOf } from "../execution/contracts.ts";
 import { fatal } from "../execution/errors.ts";
 import { type Execution, stateOf } from "../execution/execution.ts";
@@ -34,6 +20,14 @@ import { RateLimitError } from "../execution/rate-limit.ts";
 import { RetryAfterError } from "../execution/retry-after.ts";
 import type { Call, Replayed } from "./call.ts";
 import type { Journal } from "./journal.ts";
+import { copyError, decodeError, errorClasses, type Flaw, missingError } from "./replayed-error.ts";
+import {
+  type Failure,
+  type Overtaker,
+  orderOf,
+  readFailures,
+  segmentName,
+} from "./stored-failures.ts";
 
 /** The most failures that a Job stores, because a handler can repeat a failed step forever. */
 const MAX_FAILURES = 1_000;

@@ -4,8 +4,8 @@
 import { type Instant, quote } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
 import { roundOf } from "@mesh/jobs/internal";
+import { PermanentError } from "../../errors/errors.ts";
 import { isSameJob, isStartedAnew } from "../../jobs/transitions.ts";
-import { PermanentError } from "../../model/errors.ts";
 import { readJob } from "../../model/job-state.ts";
 import {
   BOOKKEEPING,

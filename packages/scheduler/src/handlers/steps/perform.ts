@@ -2,7 +2,7 @@
 
 import { quote } from "@mesh/input";
 import { roundOf } from "@mesh/jobs/internal";
-import { isPermanentError, PermanentError } from "../../model/errors.ts";
+import { isPermanentError, PermanentError } from "../../errors/errors.ts";
 import {
   asMeshStep,
   asMeshTimedStep,

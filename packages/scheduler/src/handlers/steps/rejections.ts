@@ -1,8 +1,8 @@
 // Finds the errors of calls that the handler has not handled. For an async function that nothing
 // awaits, only the runtime knows this, so this file listens for `unhandledRejection`.
 
+import { causesOf } from "../../errors/thrown.ts";
 import { realTimers } from "../../model/real-timers.ts";
-import { causesOf } from "../../model/thrown.ts";
 import type { Node } from "./promise-graph.ts";
 import { nextTurn } from "./unwinding.ts";
 

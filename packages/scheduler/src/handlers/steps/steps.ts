@@ -1,7 +1,7 @@
 import { type Check, type Instant, mapOf, quote } from "@mesh/input";
 import { backoffLimitOf, checkUnusedDelays, shapesOfRetries } from "@mesh/jobs/internal";
+import { PermanentError } from "../../errors/errors.ts";
 import { decodeValue } from "../../model/encoder.ts";
-import { PermanentError } from "../../model/errors.ts";
 import type { StepContext, StepOptions } from "../../model/handler.ts";
 import { callName, type Entry, withLosses } from "../../model/journal-entries.ts";
 import { decodeOutcome, encodeOutcome } from "../../model/values.ts";

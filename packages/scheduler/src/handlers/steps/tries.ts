@@ -3,10 +3,10 @@
 import { type Instant, quote } from "@mesh/input";
 import { nextRetry } from "@mesh/jobs";
 import { fitText, isCurrentRound } from "@mesh/jobs/internal";
-import { isPermanentError, StepTimeoutError } from "../../model/errors.ts";
+import { isPermanentError, StepTimeoutError } from "../../errors/errors.ts";
+import { headlineOf } from "../../errors/thrown.ts";
 import type { StepContext, StepOptions } from "../../model/handler.ts";
 import { type Tries, triesName } from "../../model/journal-entries.ts";
-import { headlineOf } from "../../model/thrown.ts";
 import { systemClock } from "../../runtime/clock.ts";
 import { durationMs } from "../../validation/durations.ts";
 import { fatal } from "../execution/errors.ts";

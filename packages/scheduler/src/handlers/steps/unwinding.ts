@@ -2,9 +2,9 @@
 // unhandled rejection would end the process, so this file marks those promises as handled.
 
 import { running, unseen } from "../../model/neutral-context.ts";
-import { tryHooks } from "../../model/promise-hooks.ts";
 import { realTimers, nextTurn as realTurn } from "../../model/real-timers.ts";
 import type { Graph } from "./promise-graph.ts";
+import { tryHooks } from "./promise-hooks.ts";
 
 /** How long the `catch` and `finally` blocks of a suspended handler are given. */
 export const MAX_UNWINDING_MS = 10_000;

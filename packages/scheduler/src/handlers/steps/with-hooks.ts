@@ -2,11 +2,11 @@
 // it follows, and the stack says whether an `await`, a `then` or a combinator has made it.
 
 import { inScope, running, unseen } from "../../model/neutral-context.ts";
-import { hasUsableHooks, makersOf, tryHooks } from "../../model/promise-hooks.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import { hasLost, isBranch, isRace, useOf } from "./awaits.ts";
 import type { Graph, Node, Scope, Watcher } from "./promise-graph.ts";
 import { link, newNode, newScope, unlink } from "./promise-graph.ts";
+import { hasUsableHooks, makersOf, tryHooks } from "./promise-hooks.ts";
 
 const COMBINATOR = /^(race|any|all|allSettled)$/;
 /**

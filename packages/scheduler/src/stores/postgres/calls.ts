@@ -1,5 +1,5 @@
 import { performance } from "node:perf_hooks";
-import { LostRaceError } from "../../model/errors.ts";
+import { LostRaceError } from "../../errors/errors.ts";
 import type { Run } from "../database.ts";
 import {
   IDLE_TIMEOUT,

@@ -2,7 +2,7 @@
 // error code, because poolers and proxies have codes of their own. The exceptions are the causes
 // that no retry can fix, such as a wrong password.
 
-import { isStoreError, StoreError, type StoreErrorCode } from "../../model/errors.ts";
+import { isStoreError, StoreError, type StoreErrorCode } from "../../errors/errors.ts";
 import { CHECK_LOGIN, lostConnection, messageOf, outage, sqlStateOf, translate } from "./errors.ts";
 
 type PermanentCause = readonly [pattern: RegExp, code: StoreErrorCode, help: string];

@@ -1,4 +1,4 @@
-import { isStoreError } from "../../model/errors.ts";
+import { isStoreError } from "../../errors/errors.ts";
 import type { Row } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { quoteName } from "../sql/builder.ts";

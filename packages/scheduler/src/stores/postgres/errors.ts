@@ -1,4 +1,4 @@
-import { isStoreError, StoreError, type StoreErrorCode } from "../../model/errors.ts";
+import { isStoreError, StoreError, type StoreErrorCode } from "../../errors/errors.ts";
 import type { Run } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { quoteName } from "../sql/builder.ts";

@@ -1,7 +1,7 @@
 // The checks that a store runs when it opens, because operators can change a database: its indexes,
 // sequences, Job counts and encoding. On a healthy database they need only read privileges.
 
-import { StoreError } from "../../model/errors.ts";
+import { StoreError } from "../../errors/errors.ts";
 import type { Run } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { INDEX_ORDER, quoteName } from "../sql/builder.ts";

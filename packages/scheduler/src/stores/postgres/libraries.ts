@@ -1,6 +1,6 @@
 // Finds the connection behind a transaction of each supported database library.
 
-import { typeError } from "../../model/errors.ts";
+import { typeError } from "../../errors/errors.ts";
 import { type Row, transactionEnded } from "../database.ts";
 import { isReleased } from "./pool.ts";
 

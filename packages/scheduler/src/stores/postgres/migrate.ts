@@ -1,5 +1,5 @@
 import { performance } from "node:perf_hooks";
-import { isCallError, isStoreError, migrationError, StoreError } from "../../model/errors.ts";
+import { isCallError, isStoreError, migrationError, StoreError } from "../../errors/errors.ts";
 import type { Run } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { migrate, needsMigration } from "../sql/migrate.ts";

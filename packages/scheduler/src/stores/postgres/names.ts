@@ -1,4 +1,4 @@
-import { rangeError } from "../../model/errors.ts";
+import { rangeError } from "../../errors/errors.ts";
 import { quoteName } from "../sql/builder.ts";
 
 /** The key words that cannot name a schema without quotes, as of PostgreSQL 18. */

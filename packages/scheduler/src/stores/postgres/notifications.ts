@@ -1,4 +1,4 @@
-import { rangeError } from "../../model/errors.ts";
+import { rangeError } from "../../errors/errors.ts";
 import type { Statement } from "../database.ts";
 import {
   emitter,

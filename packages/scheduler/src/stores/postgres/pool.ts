@@ -1,5 +1,5 @@
 import { performance } from "node:perf_hooks";
-import { StoreError, typeError } from "../../model/errors.ts";
+import { StoreError, typeError } from "../../errors/errors.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
 import { configurationError, connectionError } from "./connection-errors.ts";
 import { noResponse, poolExhausted, severityOf, silentAttempts } from "./errors.ts";

@@ -3,7 +3,7 @@
 // with a warning, and others see rows that a failover would lose.
 
 import { randomInt } from "node:crypto";
-import { StoreError } from "../../model/errors.ts";
+import { StoreError } from "../../errors/errors.ts";
 import type { Run } from "../database.ts";
 import { noRowsIfDenied, unconfirmedCommit, WAITS_SINCE } from "./errors.ts";
 import { IS_OWN_LOCK } from "./migrations/table-lock.ts";

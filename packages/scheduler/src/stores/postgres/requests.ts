@@ -1,4 +1,4 @@
-import { isCallError } from "../../model/errors.ts";
+import { isCallError } from "../../errors/errors.ts";
 import type { Columns, Run } from "../database.ts";
 import type { Converter, RequestScope, RequestsLeft, StoredRequest } from "../requests.ts";
 import { yieldToRequests } from "../requests.ts";

@@ -1,7 +1,7 @@
 // Explains a failed migration by naming an unsupported server. The version is read only after a
 // failure, so a server on which the migration works is never refused.
 
-import { isStoreError, StoreError } from "../../model/errors.ts";
+import { isStoreError, StoreError } from "../../errors/errors.ts";
 import type { Calls } from "./calls.ts";
 import { ignore } from "./pool.ts";
 import { withTimeout } from "./waiting.ts";

@@ -1,4 +1,4 @@
-import { isStoreError, StoreError } from "../../model/errors.ts";
+import { isStoreError, StoreError } from "../../errors/errors.ts";
 import type { Row, Run, Statement } from "../database.ts";
 import { isEncodingError, unstorableArgument } from "../encoding-errors.ts";
 import { INDEX_ORDER } from "../sql/builder.ts";

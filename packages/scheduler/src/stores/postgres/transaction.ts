@@ -8,7 +8,7 @@
 // transaction that may be someone else's.
 
 import { randomInt } from "node:crypto";
-import { typeError } from "../../model/errors.ts";
+import { typeError } from "../../errors/errors.ts";
 import { type Row, type Run, type Statement, transactionEnded } from "../database.ts";
 import type { Topic } from "../notifications.ts";
 import { isRows, storable } from "../sql/builder.ts";

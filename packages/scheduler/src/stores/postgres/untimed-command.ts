@@ -2,7 +2,7 @@
 // timeouts. `set local` cannot lift them for such a command, so they are lifted for the session. A
 // pooler must not give that server connection to another client until they are restored.
 
-import { StoreError } from "../../model/errors.ts";
+import { StoreError } from "../../errors/errors.ts";
 import { sqlStateOf } from "./errors.ts";
 import { leavePipelineMode, type PostgresClient } from "./pool.ts";
 import { sendCommands } from "./query.ts";

@@ -2,7 +2,7 @@
 // because a caller's SQLite transaction must be migrated synchronously and PostgreSQL
 // asynchronously.
 
-import { StoreError } from "../../model/errors.ts";
+import { StoreError } from "../../errors/errors.ts";
 import type { Row } from "../database.ts";
 import { nameWithin } from "./builder.ts";
 

@@ -2,7 +2,7 @@
 // commit on. So each statement that looks up Jobs by id or unique key also reports matching
 // requests, and runs through `readConverted`, which converts them to Jobs.
 
-import { isStoreError } from "../../model/errors.ts";
+import { isStoreError } from "../../errors/errors.ts";
 import type { Row } from "../database.ts";
 import type { JobDriver, Lookup } from "./dialect.ts";
 

@@ -1,5 +1,5 @@
 import type { Instant } from "@mesh/input";
-import { LostRaceError } from "../../model/errors.ts";
+import { LostRaceError } from "../../errors/errors.ts";
 import type {
   EditResult,
   EditTarget,

@@ -4,7 +4,7 @@
 // not need the write lock.
 
 import { performance } from "node:perf_hooks";
-import { StoreError } from "../../model/errors.ts";
+import { StoreError } from "../../errors/errors.ts";
 import { nextTurn, sleep } from "../../model/real-timers.ts";
 import type { Row, Run } from "../database.ts";
 import type { Connection } from "./connection.ts";

@@ -1,5 +1,5 @@
 import { performance } from "node:perf_hooks";
-import { StoreError } from "../../model/errors.ts";
+import { StoreError } from "../../errors/errors.ts";
 import type { Row } from "../database.ts";
 import { openReadOnly, type SqliteDriver } from "./driver.ts";
 import {

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
-import { LostRaceError, StoreError } from "../../model/errors.ts";
+import { LostRaceError, StoreError } from "../../errors/errors.ts";
 import { nextTurn, realTimers } from "../../model/real-timers.ts";
 import type { Database, Row, Run } from "../database.ts";
 import { emitter, type NewsListener, type StoreWarning, type Topic } from "../notifications.ts";

@@ -1,4 +1,4 @@
-import { isStoreError, StoreError, type StoreErrorCode } from "../../model/errors.ts";
+import { isStoreError, StoreError, type StoreErrorCode } from "../../errors/errors.ts";
 
 /** The errors of a database file by SQLite's number and name, and how to fix each. */
 const FILE_ERRORS: readonly (readonly [

@@ -1,4 +1,4 @@
-import { StoreError } from "../../model/errors.ts";
+import { StoreError } from "../../errors/errors.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import type { NewsListener, StoreWarning } from "../notifications.ts";
 import type { Commits, Contended } from "./commits.ts";

@@ -3,7 +3,7 @@
 // `SharingHazard`, and releases that allowed only one process.
 
 import { statSync, utimesSync } from "node:fs";
-import { StoreError } from "../../model/errors.ts";
+import { StoreError } from "../../errors/errors.ts";
 import type { SqliteDriver } from "./driver.ts";
 import { explained, isBusy } from "./errors.ts";
 import { descriptorsOf, holdsLock, inodeAt, isSameInode, realPath } from "./inodes.ts";

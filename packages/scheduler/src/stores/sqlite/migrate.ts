@@ -1,4 +1,4 @@
-import { migrationError, StoreError } from "../../model/errors.ts";
+import { migrationError, StoreError } from "../../errors/errors.ts";
 import type { Migration, MigrationTarget, Script } from "../sql/migrate.ts";
 import { indexesOf, migrateSync } from "../sql/migrate.ts";
 import { hasTable, pendingStatements, triggersOf } from "./compatible-migrations.ts";

@@ -1,7 +1,7 @@
 // A process checks the version of the tables only when it opens the file. So a step is recorded
 // only while no other process has the file open, which the shared lock shows even after a kill.
 
-import { isStoreError, StoreError } from "../../model/errors.ts";
+import { isStoreError, StoreError } from "../../errors/errors.ts";
 import { realTimers, sleep } from "../../model/real-timers.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { hasTable } from "./compatible-migrations.ts";

@@ -3,7 +3,7 @@
 // disappears with a commit, a rollback or the end of an enclosing savepoint.
 
 import { randomUUID } from "node:crypto";
-import { typeError } from "../../model/errors.ts";
+import { typeError } from "../../errors/errors.ts";
 import { isSameCopy, type SqliteDriver } from "./driver.ts";
 import { realPath } from "./inodes.ts";
 import { execEach, query, type SqliteDatabase } from "./statement.ts";

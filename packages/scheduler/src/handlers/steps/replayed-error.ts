@@ -2,10 +2,15 @@
 // have the same class and fields. `thrown.ts` stores errors for people, as text.
 
 import { JobSpecError } from "@mesh/jobs";
-import { isPrivateField, OMITTED, withoutCredentials } from "./credentials.ts";
-import { ChildFailedError, PermanentError, StepTimeoutError, StoreError } from "./errors.ts";
-import { type ErrorClass, onInstanceTest } from "./instance-tests.ts";
-import { fieldOf, headlineOf } from "./thrown.ts";
+import { isPrivateField, OMITTED, withoutCredentials } from "../../errors/credentials.ts";
+import {
+  ChildFailedError,
+  PermanentError,
+  StepTimeoutError,
+  StoreError,
+} from "../../errors/errors.ts";
+import { fieldOf, headlineOf } from "../../errors/thrown.ts";
+import { type ErrorClass, onInstanceTest } from "../../model/instance-tests.ts";
 
 /** JSON. An array is a value with its type; a field is its key, value and enumerability. */
 export type Encoded =

@@ -1,7 +1,6 @@
 import { isScheduleSpecError } from "@mesh/concurrency";
 import { hasBrand, setBrand } from "@mesh/input";
 import { isJobSpecError } from "@mesh/jobs";
-import type { JobKey } from "./records.ts";
 
 const CALL_ERROR = /* @__PURE__ */ Symbol.for("@mesh/scheduler/CallError");
 
@@ -38,7 +37,7 @@ function withCode(error: Error, code: CallErrorCode): CallError {
   return Object.assign(error, { code });
 }
 
-export const unknownJob = ({ id, namespace }: JobKey): Error =>
+export const unknownJob = ({ id, namespace }: Record<"id" | "namespace", string>): Error =>
   rangeError("notFound", `there is no Job ${id} in ${namespace}`);
 
 const STORE_ERROR = /* @__PURE__ */ Symbol.for("@mesh/scheduler/StoreError");

@@ -4,7 +4,7 @@
 import { createHash } from "node:crypto";
 import { explainJobReason } from "@mesh/jobs";
 import { type ErrorPart, splitError, withRootCause } from "@mesh/views";
-import type { WorkState } from "./job-state.ts";
+import type { WorkState } from "../model/job-state.ts";
 
 const MAX_LENGTH = 300;
 /** A stored message is cut at a byte limit, so its end depends on the length of its ids. */

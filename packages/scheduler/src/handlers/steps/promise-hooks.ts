@@ -1,7 +1,7 @@
 // V8's promise hooks, which Bun and Deno lack, and the stack that tells what has made a promise.
 
 import * as v8 from "node:v8";
-import { framesBelow } from "./handler-frame.ts";
+import { framesBelow } from "../../model/handler-frame.ts";
 
 /** Turns the hooks on, and returns the function that turns them off. Undefined without hooks. */
 export function tryHooks(callbacks: v8.HookCallbacks): (() => void) | undefined {
