@@ -1,6 +1,7 @@
 import { type Attempt, plainText, type QueueJobPage } from "@mesh/views";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { useData } from "../api/data.ts";
+import { segmentOf } from "../api/links.ts";
 import { Empty, Loading } from "../components/kit.tsx";
 import { seconds } from "../format/times.ts";
 import { countOf } from "../format/words.ts";
@@ -80,7 +81,7 @@ const MAX_CHARACTERS = 500_000;
 
 function Printed({ of }: { readonly of: Attempt }) {
   const { value } = useData<readonly Piece[]>(
-    `output/${encodeURIComponent(of.id)}?maxCharacters=${MAX_CHARACTERS}`,
+    `output/${segmentOf(of.id)}?maxCharacters=${MAX_CHARACTERS}`,
     { pollWhile: () => of.endedAt === undefined },
   );
   const pieces = useMemo(() => value && plainPieces(value), [value]);

@@ -1,6 +1,7 @@
 import type { GroupName, HandlerOverview, HandlerPause } from "@mesh/views";
 import type { Action } from "../api/actions.ts";
 import { post, useNow } from "../api/connection.ts";
+import { segmentOf } from "../api/links.ts";
 import { ActionButton } from "../components/kit.tsx";
 import { useSteadyRows } from "../components/steady.ts";
 import { moment } from "../format/times.ts";
@@ -108,7 +109,7 @@ async function sendPause(
     ...(until && { until: new Date(until).toISOString() }),
     ...(reason && { reason }),
   });
-  await post(`work/${encodeURIComponent(handler.work)}/pause?${query}`);
+  await post(`work/${segmentOf(handler.work)}/pause?${query}`);
 }
 
 function resume(handler: HandlerOverview, group: GroupName | undefined): Action {
@@ -123,7 +124,7 @@ function resume(handler: HandlerOverview, group: GroupName | undefined): Action 
     scope: queueScope(handler),
     async run() {
       const query = new URLSearchParams(groupFilter(group));
-      await post(`work/${encodeURIComponent(work)}/resume?${query}`);
+      await post(`work/${segmentOf(work)}/resume?${query}`);
       return `Resumed ${subjectOf(handler, group)}.`;
     },
   };

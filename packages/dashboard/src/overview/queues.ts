@@ -6,6 +6,7 @@ import {
   type QueueLimits,
 } from "@mesh/views";
 import { FieldError } from "../api/actions.ts";
+import { segmentOf } from "../api/links.ts";
 import { countOf } from "../format/words.ts";
 
 // A queue and its limits in words.
@@ -19,8 +20,7 @@ export const queueLabel = (handler: HandlerOverview): string =>
   isShared(handler) ? `queue ${handler.queue.name}` : handler.work;
 
 /** The path of a handler's queue in the API. */
-export const queuePath = ({ queue }: HandlerOverview): string =>
-  `queues/${encodeURIComponent(queue.name)}`;
+export const queuePath = ({ queue }: HandlerOverview): string => `queues/${segmentOf(queue.name)}`;
 
 /** What follows the listed handlers of a queue, if it has more. */
 export const otherHandlers = ({ handlers, handlerCount }: HandlerQueue): string =>
