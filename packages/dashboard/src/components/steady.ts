@@ -1,4 +1,4 @@
-import { useRef, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { useLink } from "../api/connection.ts";
 
 /**
@@ -8,24 +8,36 @@ import { useLink } from "../api/connection.ts";
  */
 export function useSteady<T>(latest: T | undefined, isLocked = false) {
   const { own } = useLink();
-  // Each is the value of `own` at the time of the event, so an action unfreezes it.
-  const [pointedAt, setPointedAt] = useState<number>();
-  const [focusedAt, setFocusedAt] = useState<number>();
+  // A hold stores the value of `own` at its event, so the user's next action releases it.
+  const [pointerHold, setPointerHold] = useState<number>();
+  const [focusHold, setFocusHold] = useState<number>();
+  const element = useRef<Element>();
+  const hold = (set: (own: number) => void, { currentTarget }: Event): void => {
+    element.current = currentTarget as Element;
+    set(own);
+  };
+  // A removed element, such as a list that has become empty, gets no `pointerleave` or `focusout`.
+  useEffect(() => {
+    if (element.current?.isConnected !== false) return;
+    element.current = undefined;
+    setPointerHold(undefined);
+    setFocusHold(undefined);
+  });
   const shown = useRef({ value: latest, own });
-  const isFrozen = isLocked || pointedAt === own || focusedAt === own;
+  const isFrozen = isLocked || pointerHold === own || focusHold === own;
   const { value } = shown.current;
   const isAfterAction = shown.current.own !== own && !isLocked;
   const mustUpdate = value === undefined || latest === undefined || isAfterAction;
   if (latest !== value && (mustUpdate || !isFrozen)) shown.current = { value: latest, own };
   const listeners = {
-    onPointerMove: () => setPointedAt(own),
-    onPointerLeave: () => setPointedAt(undefined),
-    onKeyUp: () => setFocusedAt(own),
-    onFocusIn: ({ target }: FocusEvent) => {
-      if ((target as Element).matches(":focus-visible")) setFocusedAt(own);
+    onPointerMove: (event: Event) => hold(setPointerHold, event),
+    onPointerLeave: () => setPointerHold(undefined),
+    onKeyUp: (event: Event) => hold(setFocusHold, event),
+    onFocusIn: (event: FocusEvent) => {
+      if ((event.target as Element).matches(":focus-visible")) hold(setFocusHold, event);
     },
     onFocusOut: ({ currentTarget, relatedTarget }: FocusEvent) => {
-      if (!(currentTarget as Node).contains(relatedTarget as Node)) setFocusedAt(undefined);
+      if (!(currentTarget as Node).contains(relatedTarget as Node)) setFocusHold(undefined);
     },
   };
   return {
