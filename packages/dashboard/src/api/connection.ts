@@ -141,6 +141,8 @@ const SILENT_MS = 15_000;
 /** Follows the notification stream while the dashboard is open, and reconnects by itself. */
 export async function follow(): Promise<never> {
   document.addEventListener("visibilitychange", () => change({ version: link.version + 1 }));
+  // A silent connection is noticed only after `SILENT_MS`, but the data is as old as the silence.
+  let heardAt = Date.now();
   for (let tries = 0; ; tries += 1) {
     const gone = new AbortController();
     endStream = () => gone.abort();
@@ -154,6 +156,7 @@ export async function follow(): Promise<never> {
         const { done } = await reader.read();
         if (done) break;
         tries = 0;
+        heardAt = Date.now();
         clearTimeout(late);
         late = setTimeout(() => gone.abort(), SILENT_MS);
         change({ state: "live", version: link.version + 1 });
@@ -164,7 +167,9 @@ export async function follow(): Promise<never> {
       if (error instanceof RequestError) problem = error.message;
     }
     clearTimeout(late);
-    if (!hasExpired && link.state !== "signedOut") change({ state: "away", problem });
+    if (!hasExpired && link.state !== "signedOut") {
+      change({ state: "away", since: heardAt, problem });
+    }
     await pause(Math.min(10_000, 500 * 2 ** tries));
   }
 }

@@ -75,7 +75,7 @@ export function RunHistory({ route, ...context }: Context & { readonly route: Ro
       {page === undefined ? (
         <Loading />
       ) : page.items.length === 0 ? (
-        <Empty>{isNewest ? "Nothing yet." : "Nothing is kept from before then."}</Empty>
+        <Empty>{emptyText(schedule, isNewest)}</Empty>
       ) : (
         <Table key={path} latest={page.items} {...context} />
       )}
@@ -88,6 +88,11 @@ export function RunHistory({ route, ...context }: Context & { readonly route: Ro
       )}
     </section>
   );
+}
+
+function emptyText({ removedAt }: SchedulePage, isNewest: boolean): string {
+  if (!isNewest) return "Nothing is kept from before then.";
+  return removedAt === undefined ? "Nothing yet." : "Nothing is kept.";
 }
 
 const keyOf = ({ origin, lastAt }: HistoryRow): string => `${origin} ${lastAt}`;

@@ -142,6 +142,10 @@ function FoldRow(props: {
   const troubled = members.filter((row) => trouble.of(row).length > 0).length;
   const paused = members.filter((row) => row.spec.suspended).length;
   const times = members.flatMap((row) => nextOf(row, now, pausedUntil) ?? []);
+  // A schedule that waits for a run has no next time, but is active.
+  const waiting = members.filter(
+    (row) => row.waitsForRun && timingOf(row, now, pausedUntil).idle === "waiting",
+  );
   const next = times.reduce((a, b) => Math.min(a, b), Infinity);
   const isScheduled = next !== Infinity;
   return (
@@ -177,7 +181,7 @@ function FoldRow(props: {
         )}
         <span class="quiet">
           {bound}
-          {formatCount(times.length)} active
+          {formatCount(times.length + waiting.length)} active
         </span>
       </div>
       <div class="next numbers">
@@ -250,7 +254,12 @@ function Row({
         {container ? <span class="pill">on {container.node}</span> : null}
         {spec.suspended ? <span class="pill">paused</span> : null}
         {problem === undefined ? null : <span class="pill failed">problem</span>}
-        {behind && <span class="pill failed">{formatCount(behind.count)} behind</span>}
+        {behind && (
+          <span class="pill failed">
+            {behind.countIsExact ? "" : "more than "}
+            {formatCount(behind.count)} behind
+          </span>
+        )}
         {idle === "ended" ? <span class="pill">ended</span> : null}
         <small>
           {timing.words()}

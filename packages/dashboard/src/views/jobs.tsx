@@ -84,6 +84,8 @@ function Results(
   const selectable = jobs.filter((job) => isSelectable(job, about));
   const selectedJobs = useSelected({ jobs: selectable, selection }, about);
   if (error !== undefined && page === undefined) {
+    // The view's notice shows the error. Only a rejected filter is fixed by clearing it.
+    if (error.status !== 400) return null;
     return (
       <p class="card job-list list-error">
         <a href={to.jobs}>Clear all filters</a>
