@@ -6,11 +6,11 @@ export interface Field {
   readonly name: string;
   readonly label: string;
   readonly type: "text" | "datetime-local" | "number" | "checkbox";
-  /** What it holds at first. A checked checkbox has the value `true`. */
+  /** The initial value. A checked checkbox has the value `true`. */
   readonly value?: number | boolean | undefined;
 }
 
-/** A mistake in the field with the name `field`. The dialog shows it there. */
+/** An invalid value in the input named `field`. The dialog shows the message beside that input. */
 export class FieldError extends Error {
   override readonly name = "FieldError";
   readonly field: string;
@@ -36,7 +36,7 @@ export interface Action {
   readonly name: string;
   /** What will happen, in a sentence or two. */
   readonly will: string;
-  /** What it applies to, as labels and values. */
+  /** What the action applies to, as labels and values. */
   readonly scope?: readonly (readonly [string, string])[] | undefined;
   /** Optional inputs. `run` gets them without surrounding spaces, and none that is empty. */
   readonly fields?: readonly Field[] | undefined;
@@ -55,9 +55,15 @@ export interface UncountedAction extends Omit<Action, "run"> {
 
 export type Proposal = Action | UncountedAction;
 
+/** The error of a bulk action that a failed request has ended. `done` is what it had changed. */
+export function interruption({ message }: Error, done: string): Error {
+  const reason = message.replace(/\.$/, "");
+  return new Error(`${reason}. ${done} before the failed request, which may have done more.`);
+}
+
 const NAMES_SHOWN = 10;
 
-/** The names of what a bulk action will touch, for its `scope`. They may be only the first. */
+/** Lists what a bulk action will touch, for its `scope`. `names` may be only the first of `total`. */
 export function listNames(names: readonly string[], total: number = names.length): string {
   const more = total - Math.min(names.length, NAMES_SHOWN);
   const rest = more > 0 ? ` and ${formatCount(more)} more` : "";

@@ -7,7 +7,13 @@ import {
   type Refusals,
 } from "@mesh/views";
 import { countOf } from "../format/words.ts";
-import { type Action, type Control, listNames, type UncountedAction } from "./actions.ts";
+import {
+  type Action,
+  type Control,
+  interruption,
+  listNames,
+  type UncountedAction,
+} from "./actions.ts";
 import { postStep, type RequestError, reloadAll } from "./connection.ts";
 import { jobLabel } from "./job-actions.ts";
 import { describeFilter, type JobFilter, statusWordOf, withQuery } from "./job-filter.ts";
@@ -186,8 +192,7 @@ async function runSteps(
       if (signal.aborted && !step.isLast) return `Stopped: ${partial()}.`;
     }
   } catch (error) {
-    const reason = (error as Error).message.replace(/\.$/, "");
-    throw new Error(`${reason}. ${partial()} before the failed request, which may have done more.`);
+    throw interruption(error as Error, partial());
   } finally {
     reloadAll();
   }

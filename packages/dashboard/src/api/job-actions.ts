@@ -82,10 +82,14 @@ export function deleteJob(job: JobRow, onDeleted: () => void): Action {
     will: `Deletes 1 Job permanently, with its result, steps and logs.${cancelled ?? ""}`,
     isDanger: true,
     async run() {
-      const { deleted } = await postStep<{ deleted: boolean }>(jobPath(job, "delete"));
-      if (deleted) onDeleted();
-      reloadAll();
-      return deleted ? `${label} is deleted.` : `${label} is not finished, or was already deleted.`;
+      try {
+        const { deleted } = await postStep<{ deleted: boolean }>(jobPath(job, "delete"));
+        if (!deleted) return `${label} is not finished, or was already deleted.`;
+        onDeleted();
+        return `${label} is deleted.`;
+      } finally {
+        reloadAll();
+      }
     },
   };
 }

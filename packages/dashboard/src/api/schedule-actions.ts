@@ -1,7 +1,7 @@
 import { type Attention, formatCount, type Occurrences } from "@mesh/views";
 import { spanText } from "../format/times.ts";
 import { countOf, countOfOccurrences } from "../format/words.ts";
-import { type Action, type Control, listNames, type Outcome } from "./actions.ts";
+import { type Action, type Control, interruption, listNames, type Outcome } from "./actions.ts";
 import { post, postStep, reloadAll } from "./connection.ts";
 import { created } from "./job-actions.ts";
 import { withQuery } from "./job-filter.ts";
@@ -33,11 +33,10 @@ const scopeOf = (rows: readonly Named[]): Pick<Action, "scope" | "total"> =>
     ? {}
     : { scope: [["Schedules", listNames(rows.map(labelOf))]], total: rows.length };
 
-/** How many requests are under way at a time. */
-const AT_ONCE = 4;
+const MAX_CONCURRENT_REQUESTS = 4;
 
 /** Sends a request for each item until one fails or the user stops. Returns the responses. */
-async function forEach<Item, Result>(
+async function postEach<Item, Result>(
   items: readonly Item[],
   pathFor: (item: Item) => string,
   { signal, onProgress }: Control,
@@ -55,12 +54,12 @@ async function forEach<Item, Result>(
       );
     }
   };
-  await Promise.all(Array.from({ length: AT_ONCE }, sendAll));
+  await Promise.all(Array.from({ length: MAX_CONCURRENT_REQUESTS }, sendAll));
   reloadAll();
   if (failure === undefined) return results;
   if (items.length === 1) throw failure;
   const done = `${formatCount(results.length)} of ${countOf(items.length, "schedule")}`;
-  throw new Error(`${failure.message.replace(/\.$/, "")}. It was done for ${done}.`);
+  throw interruption(failure, `${done} changed`);
 }
 
 /** Links the result for a single schedule to its history, up to `until`. */
@@ -78,7 +77,7 @@ export const suspend = (rows: readonly Named[]): Action => ({
   will: "No runs are scheduled until it is resumed. Active runs continue.",
   ...scopeOf(rows),
   async run(_, control) {
-    const { length } = await forEach(rows, (row) => pathOf(row, "suspend"), control);
+    const { length } = await postEach(rows, (row) => pathOf(row, "suspend"), control);
     return `${subjectOf(rows, length)} paused.`;
   },
 });
@@ -95,7 +94,7 @@ export const resume = (rows: readonly Named[], passed?: Occurrences): Action => 
   async run({ catchUp }, control) {
     type Resumed = { readonly passedOver?: Pick<Occurrences, "count" | "countIsExact"> };
     const pathFor = (row: Named): string => pathOf(row, "resume", { catchUp });
-    const results = await forEach<Named, Resumed>(rows, pathFor, control);
+    const results = await postEach<Named, Resumed>(rows, pathFor, control);
     const gaps = results.flatMap(({ passedOver }) => passedOver ?? []);
     const text = `${subjectOf(rows, results.length)} resumed${catchUp ? " with catch-up" : ""}.`;
     if (gaps.length === 0) return text;
@@ -110,7 +109,7 @@ const sum = (items: readonly { readonly count: number }[]): number =>
 /** Occurrences of a schedule that have no run. */
 interface Gap extends Occurrences {
   readonly schedule: Named;
-  /** Leaves out what a policy or a pause has skipped in between. */
+  /** Excludes the occurrences in the range that a policy or a pause has skipped. */
   readonly only?: "missed" | undefined;
 }
 
@@ -131,7 +130,7 @@ interface Backfilled {
   readonly leftOut?: { readonly count: number };
 }
 
-/** Only occurrences that have no run: doing it twice starts nothing twice. */
+/** Runs only the occurrences that have no run, so repeating a backfill starts nothing twice. */
 export function backfill(gaps: readonly Gap[]): Action {
   const rows = gaps.map(({ schedule }) => schedule);
   const [gap] = gaps.length === 1 ? gaps : [];
@@ -143,7 +142,7 @@ export function backfill(gaps: readonly Gap[]): Action {
     async run(_, control) {
       const pathFor = ({ schedule, firstAt, lastAt, only }: Gap): string =>
         pathOf(schedule, "backfill", { from: firstAt, to: lastAt, only });
-      const results = await forEach<Gap, Backfilled>(gaps, pathFor, control);
+      const results = await postEach<Gap, Backfilled>(gaps, pathFor, control);
       const ids = results.flatMap(({ jobIds }) => jobIds);
       const unknown = sum(results.flatMap(({ leftOut }) => leftOut ?? []));
       if (gap && unknown === 0 && ids.length <= 1) {
@@ -158,7 +157,7 @@ export function backfill(gaps: readonly Gap[]): Action {
   };
 }
 
-/** Also for schedules that are made meanwhile, which a pause of each would miss. */
+/** Unlike pausing each schedule, this also pauses those that are created during the pause. */
 export const suspendAll: Action = {
   name: "Pause all",
   will:
