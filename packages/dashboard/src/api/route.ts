@@ -50,6 +50,14 @@ export function useRouter(): Router {
   };
 }
 
+/** A copy of `params` with one parameter set, or without it if `value` is empty. */
+export function withParam(params: URLSearchParams, name: string, value: string): URLSearchParams {
+  const next = new URLSearchParams(params);
+  if (value === "") next.delete(name);
+  else next.set(name, value);
+  return next;
+}
+
 function decodeSegment(segment: string): string {
   try {
     return decodeURIComponent(segment);

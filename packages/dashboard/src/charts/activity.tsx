@@ -3,6 +3,7 @@ import { type Activity, type ActivitySeries, type ChartRange, formatCount } from
 import { useState } from "preact/hooks";
 import { useNow } from "../api/connection.ts";
 import { useData } from "../api/data.ts";
+import { withParam } from "../api/route.ts";
 import { Loading } from "../components/kit.tsx";
 import { clock, HOUR, latency, MINUTE, moment } from "../format/times.ts";
 import { countOf } from "../format/words.ts";
@@ -19,9 +20,8 @@ export function ActivityCharts(props: {
   const { params, onParams } = props;
   const work = params.get("work");
   const range = Object.keys(RANGES).find((name) => name === params.get("range")) ?? "hour";
-  const queryFor = (range: string) => new URLSearchParams({ ...(work && { work }), range });
+  const path = `queue/activity?${new URLSearchParams({ ...(work && { work }), range })}`;
   // The previous range stays while the next one loads, so that the layout does not jump.
-  const path = `queue/activity?${queryFor(range)}`;
   const { value } = useData<ActivitySeries>(path, { keepsValue: true });
   return (
     <section aria-label="Activity">
@@ -33,9 +33,7 @@ export function ActivityCharts(props: {
               key={name}
               type="button"
               aria-pressed={name === range}
-              onClick={() =>
-                onParams(new URLSearchParams({ ...Object.fromEntries(params), range: name }))
-              }
+              onClick={() => onParams(withParam(params, "range", name))}
             >
               {label}
             </button>

@@ -8,6 +8,7 @@ import { cancel, retry, runAgain } from "../api/job-actions.ts";
 import { to } from "../api/links.ts";
 import { backfill, canBackfill, missedGapOf } from "../api/schedule-actions.ts";
 import { compareNames, idOf, labelOf, nameOf, scheduleOf } from "../api/schedule-names.ts";
+import { notableExitCode } from "../format/run-facts.ts";
 import { needsSeconds, timingOf } from "../format/schedule-timing.ts";
 import { MINUTE, occurrenceTime } from "../format/times.ts";
 import { countOf, workName } from "../format/words.ts";
@@ -181,8 +182,7 @@ function AttentionCard({ one, all, now, hasQueue }: Context & { readonly one: At
   const hasSeconds = row
     ? needsSeconds(row.spec)
     : schedule !== undefined && kind !== "problem" && Date.parse(one.lastAt) % MINUTE !== 0;
-  // A handler's thrown error is stored as exit code 1, unless it names another.
-  const exitCode = hasQueue && one.exitCode === 1 ? undefined : one.exitCode;
+  const exitCode = notableExitCode(one.exitCode, hasQueue);
   const time = (at: number) => occurrenceTime(at, now, hasSeconds);
   const { subject, summary, exit, detail } = describeAttention(
     { ...labelled, exitCode },

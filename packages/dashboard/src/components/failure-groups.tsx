@@ -6,7 +6,7 @@ import { useData } from "../api/data.ts";
 import { filterFor, type JobFilter, withQuery } from "../api/job-filter.ts";
 import { to } from "../api/links.ts";
 import { countOf, workName } from "../format/words.ts";
-import { ActionButton, Ago, Empty, Loading, Time } from "./kit.tsx";
+import { ActionButton, Ago, Empty, Loading, PausedNote, Time } from "./kit.tsx";
 import { useSteady } from "./steady.ts";
 
 interface Props {
@@ -74,7 +74,7 @@ export function GroupList(props: {
   const hidden = rows.length - shown.length;
   return (
     <div class="card failure-groups" {...steady.listeners}>
-      {steady.isBehind && <span class="stale-note quiet">Updates paused</span>}
+      <PausedNote isBehind={steady.isBehind} />
       <ul aria-label={label}>{shown}</ul>
       {rows.length > limit && (
         <p>

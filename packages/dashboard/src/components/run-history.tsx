@@ -19,7 +19,7 @@ import { describeExit, describeNodeWait } from "../format/run-facts.ts";
 import { describedZone, needsSeconds } from "../format/schedule-timing.ts";
 import { inOtherZone, lateness, localInput, MINUTE, occurrenceTime } from "../format/times.ts";
 import { countOfOccurrences, stateOf } from "../format/words.ts";
-import { ActionButton, Empty, Loading, Status } from "./kit.tsx";
+import { ActionButton, Empty, Loading, PausedNote, Status } from "./kit.tsx";
 import { useSteadyRows } from "./steady.ts";
 
 const PAGE_SIZE = 25;
@@ -102,7 +102,7 @@ function Table({ latest, ...context }: Context & { readonly latest: readonly His
   const longest = Math.max(1, ...rows.map(took));
   return (
     <div class="scroll card runs" {...listeners}>
-      {isBehind && <span class="stale-note quiet">Updates paused</span>}
+      <PausedNote isBehind={isBehind} />
       <table>
         <thead>
           <tr>

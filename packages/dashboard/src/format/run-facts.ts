@@ -2,13 +2,21 @@ import type { JobRow } from "@mesh/views";
 
 // What a run's row says of it, in the list of Jobs and in a schedule's history.
 
-/** `exit code 7`. A handler's thrown error is stored as exit code 1, unless it names another. */
+/**
+ * The exit code if it tells the reader anything. A handler's thrown error is stored as exit code 1
+ * unless it names another, so that code counts only for a container.
+ */
+export const notableExitCode = (
+  exitCode: number | undefined,
+  isHandler: boolean | undefined,
+): number | undefined => (exitCode === 0 || (isHandler && exitCode === 1) ? undefined : exitCode);
+
+/** `exit code 7`, or `last exit code 7` for a run that has not failed for good. */
 export function describeExit(
-  { status, exitCode = 0 }: { readonly status?: string | undefined } & Pick<JobRow, "exitCode">,
+  { status, exitCode }: { readonly status?: string | undefined } & Pick<JobRow, "exitCode">,
   hasQueue: boolean | undefined,
 ): string | undefined {
-  const isShown = status !== "succeeded" && exitCode !== 0 && !(hasQueue && exitCode === 1);
-  if (!isShown) return undefined;
+  if (status === "succeeded" || notableExitCode(exitCode, hasQueue) === undefined) return undefined;
   return `${status === "failed" ? "" : "last "}exit code ${exitCode}`;
 }
 

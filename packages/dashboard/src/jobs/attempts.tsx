@@ -8,6 +8,7 @@ import {
 import { useNow } from "../api/connection.ts";
 import { useData } from "../api/data.ts";
 import { ExactTime } from "../components/kit.tsx";
+import { notableExitCode } from "../format/run-facts.ts";
 import { SECOND } from "../format/times.ts";
 import { countOf } from "../format/words.ts";
 import { parseError } from "./error-text.ts";
@@ -81,8 +82,7 @@ function describe(attempt: Attempt, outcome: Outcome, duration: string, hasNodes
   if (failure !== undefined) return `failed ${when}: ${failure}`;
   if (outcome !== "failed" || exitCode === 0) return `${outcome} ${when}`;
   if (hasNodes) return `exit ${exitCode} ${when}`;
-  // A thrown error is stored with the code 1, unless it has an `exitCode` of its own.
-  return exitCode === 1 ? `failed ${when}` : `failed ${when} with exitCode ${exitCode}`;
+  return `failed ${when}${notableExitCode(exitCode, true) ? ` with exitCode ${exitCode}` : ""}`;
 }
 
 /** The end of such an attempt is when its loss was noticed. How long it ran is not known. */

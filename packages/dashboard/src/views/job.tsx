@@ -28,7 +28,6 @@ import { describeWait } from "../format/waits.ts";
 import { countOfDependents, stateOf, stateOfMany, workName } from "../format/words.ts";
 import { Attempts } from "../jobs/attempts.tsx";
 import { History } from "../jobs/history.tsx";
-import { NodeWait } from "../jobs/node-wait.tsx";
 import { Logs, Output } from "../jobs/output.tsx";
 import { keyOf } from "../jobs/read-page.ts";
 import { UnreadMessages, UnreadPill } from "../jobs/unread-messages.tsx";
@@ -52,11 +51,11 @@ const awaitedStep = ({ waiting, waits }: Job): WaitRow | undefined =>
 export function JobView(props: {
   readonly namespace: string;
   readonly id: string;
-  readonly about: About | undefined;
+  readonly about: About;
 }) {
   const { namespace, id, about } = props;
-  const path = `${about?.hasQueue ? "queue/" : ""}${jobPath({ namespace, id })}`;
-  const { value: job, error } = useData<Job>(about && path, {
+  const path = `${about.hasQueue ? "queue/" : ""}${jobPath({ namespace, id })}`;
+  const { value: job, error } = useData<Job>(path, {
     pollWhile: (one) =>
       one.status === "running" || one.children?.some(({ status }) => status === "running") === true,
   });
@@ -75,7 +74,7 @@ export function JobView(props: {
         )}{" "}
         /
       </nav>
-      {job && about ? (
+      {job ? (
         <Header job={job} about={about} />
       ) : (
         <header class="row">
@@ -86,7 +85,7 @@ export function JobView(props: {
         </header>
       )}
       <RefusalNotes subject="This Job" refusals={job?.refusals} />
-      {job && about ? <Details job={job} about={about} /> : <Loading />}
+      {job ? <Details job={job} about={about} /> : <Loading />}
     </div>
   );
 }
@@ -316,6 +315,26 @@ const LostWorker = ({ expiredAt }: { readonly expiredAt: string }) => (
     </p>
   </Section>
 );
+
+/** Why a fleet's Job is queued, or that its node is lost. */
+function NodeWait({ job: { unplaced, lostNode, leaseExpiredAt } }: Pick<Props, "job">) {
+  if ((unplaced ?? lostNode) === undefined) return null;
+  return (
+    <Section name="Why it waits">
+      <p class="card job-wait">
+        {leaseExpiredAt === undefined ? (
+          `No node can take it (${unplaced}).`
+        ) : (
+          <>
+            Its node {lostNode} sends no heartbeat: the lease expired at{" "}
+            <ExactTime at={leaseExpiredAt} />. Its container may still be running there.
+          </>
+        )}{" "}
+        <a href={to.nodes}>View nodes</a>
+      </p>
+    </Section>
+  );
+}
 
 function DependentJobs({
   job,

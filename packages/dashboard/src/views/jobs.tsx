@@ -13,7 +13,7 @@ import {
 import { to } from "../api/links.ts";
 import type { Router } from "../api/route.ts";
 import { FailureGroups } from "../components/failure-groups.tsx";
-import { ActionButton, Empty, Loading, Time } from "../components/kit.tsx";
+import { ActionButton, Empty, Time } from "../components/kit.tsx";
 import { RetryGroups } from "../components/retry-groups.tsx";
 import { useSteady } from "../components/steady.ts";
 import { countOf } from "../format/words.ts";
@@ -37,7 +37,7 @@ import { JobTable } from "../jobs/table.tsx";
 
 export function JobsView(
   props: Pick<Router, "params" | "pushParams" | "replaceParams"> & {
-    readonly about: About | undefined;
+    readonly about: About;
   },
 ) {
   const { params, pushParams, replaceParams, about } = props;
@@ -51,7 +51,6 @@ export function JobsView(
   // Unlike following a link, this keeps the focus where it is.
   const navigate = (next: ListState, isCorrection = false): void =>
     (isCorrection ? replaceParams : pushParams)(formatListState(next));
-  if (about === undefined) return <Loading />;
   return (
     <>
       <StatusTabs filter={filter} totals={totals} />

@@ -5,6 +5,7 @@ import type { ComponentProps } from "preact";
 import { useNow } from "../api/connection.ts";
 import { useData } from "../api/data.ts";
 import { to } from "../api/links.ts";
+import { withParam } from "../api/route.ts";
 import { ActivityCharts } from "../charts/activity.tsx";
 import { AttentionList } from "../components/attention.tsx";
 import { FailureGroups } from "../components/failure-groups.tsx";
@@ -30,12 +31,8 @@ export function OverviewView(props: {
   readonly pushParams: (next: URLSearchParams) => void;
   readonly replaceParams: (next: URLSearchParams) => void;
 }) {
-  const onSearch = (search: string): void => {
-    const next = new URLSearchParams(props.params);
-    if (search === "") next.delete("search");
-    else next.set("search", search);
-    props.replaceParams(next);
-  };
+  const onSearch = (search: string): void =>
+    props.replaceParams(withParam(props.params, "search", search));
   const work = props.params.get("work") || undefined;
   const { value: overview } = useData<Overview>("queue/overview");
   const handler = overview?.handlers.find((one) => one.work === work);

@@ -4,7 +4,7 @@ import { useNow } from "../api/connection.ts";
 import { type ListedSchedule, useContainers } from "../api/containers.ts";
 import { useData } from "../api/data.ts";
 import { foldUidOf, groupBy } from "../api/folds.ts";
-import { withQuery } from "../api/job-filter.ts";
+import { withParam } from "../api/route.ts";
 import { resume, suspend, suspendAll } from "../api/schedule-actions.ts";
 import { idOf, labelOf } from "../api/schedule-names.ts";
 import { useSchedules } from "../api/schedules.ts";
@@ -44,12 +44,7 @@ export function SchedulesView(props: {
   const text = params.get("search") ?? "";
   const search = text.trim();
   const [range, , spanAt] = RANGES.find(([name]) => name === params.get("range")) ?? RANGES[0];
-  const change = (name: string, value: string): void =>
-    onParams(
-      new URLSearchParams(
-        withQuery("", { ...Object.fromEntries(params), [name]: value || undefined }),
-      ),
-    );
+  const change = (name: string, value: string): void => onParams(withParam(params, name, value));
   const { value: attention } = useData<readonly Attention[]>("attention");
   const inTrouble = groupBy(attention ?? [], ({ namespace, schedule, node, module, container }) =>
     container === undefined ? `${namespace}/${schedule}` : `${node}/${module}/${container}`,
