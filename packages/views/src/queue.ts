@@ -101,9 +101,9 @@ export interface GroupLoad {
   readonly queued: number;
   /** Those of `queued` that are suspended, as in `Backlog`. */
   readonly waiting: number;
-  /** Without the Jobs that have lost their worker. */
+  /** The running Jobs, without those that have lost their worker. */
   readonly running: number;
-  /** Those that take the place of the queue's limits per group. */
+  /** The limits set for this group, which replace the queue's limits per group. */
   readonly ownLimits?: QueueLimits | undefined;
 }
 

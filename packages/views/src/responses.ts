@@ -220,7 +220,7 @@ export interface JobRow {
   readonly lostNode?: string | undefined;
   /** In a fleet: why no node takes this Job, which is due, as in "1 node: 1 lacks cpu". */
   readonly unplaced?: string | undefined;
-  /** Of the last finished attempt. A row has none if that did not exit by itself. */
+  /** The exit code of the last finished attempt. A row omits it if that did not exit by itself. */
   readonly exitCode?: number | undefined;
   /** The id of the Job that created it with `children`. */
   readonly parent?: string | undefined;

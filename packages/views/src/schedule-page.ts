@@ -15,9 +15,9 @@ export interface Occurrences {
 export interface SchedulePage extends ScheduleRow {
   readonly removedAt?: At | undefined;
   readonly suspendedAt?: At | undefined;
-  /** What has come due during the present suspension. */
+  /** The occurrences that have come due during the present suspension. */
   readonly passed?: Occurrences | undefined;
-  /** The occurrences from the oldest one that waits for a run. */
+  /** The occurrences that are due, but wait for an earlier run to end. */
   readonly behind?: Occurrences | undefined;
   /** The run that must end before the next one starts. */
   readonly waitsFor?: JobLink | undefined;
@@ -35,7 +35,7 @@ export interface HistoryRow extends RunRow {
   readonly restartedAt?: At | undefined;
   /** The Job of this run is no longer stored. */
   readonly isDeleted?: boolean | undefined;
-  /** The runs because of which this did not run, or does not run yet. */
+  /** The runs that kept this row's occurrences from running, or for which its run waits. */
   readonly causes?: readonly RunCause[] | undefined;
   /** How many occurrences of this gap have been given a run since. */
   readonly filled?: number | undefined;
@@ -46,6 +46,6 @@ export interface HistoryRow extends RunRow {
 export interface RunCause extends JobLink {
   /** The run was `active` at the time, ran `instead`, or has the `turn` now. */
   readonly relation: "active" | "instead" | "turn";
-  /** Its occurrence, by which the history finds it once its Job is deleted. */
+  /** The run's occurrence, which locates its history row once its Job is deleted. */
   readonly at?: At | undefined;
 }

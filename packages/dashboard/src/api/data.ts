@@ -10,11 +10,11 @@ export interface Loaded<T> {
 }
 
 export interface Refresh<T> {
-  /** Unless it holds, only a change made from this tab reloads the value. For expensive requests. */
+  /** False for an expensive response, which only an action in this tab then reloads. */
   readonly isLive?: ((value: T) => boolean) | undefined;
   /** Also reloads every second while this holds, for changes that send no notification. */
   readonly pollWhile?: ((value: T) => boolean) | undefined;
-  /** The value of the previous path stays while this one loads, as for a span that has moved. */
+  /** Keeps the previous path's value while a new path loads, as when a time range moves. */
   readonly keepsValue?: boolean | undefined;
 }
 
@@ -171,7 +171,7 @@ function createLoader<T>(
       isStale = true;
       resume();
     },
-    /** Even an expensive request is repeated after a failure. A first read needs no second. */
+    /** Reloads a live value, and retries any failed read. Does nothing during the first read. */
     notify(): void {
       const { value, error } = loaded;
       isStale ||= error !== undefined || (value !== undefined && isLive(value));

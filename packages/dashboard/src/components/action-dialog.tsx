@@ -123,6 +123,7 @@ function useConfirmation({ proposal, onResult, onClose }: ConfirmationProps) {
     dialog.current?.showModal();
     if (!("count" in proposal)) return;
     proposal.count(control).then(setAction, (error: Error) => {
+      // Counting changes nothing. A plain `Error` is not reported as possibly having taken effect.
       if (!stopped.signal.aborted) finish(failure(proposal, new Error(error.message)));
     });
   }, []);
@@ -161,7 +162,7 @@ function Confirmation(props: ConfirmationProps) {
   const { dialog, action, phase, done, refusal, submit, stop, close } = useConfirmation(props);
   const { name, will, scope = [], fields = [], total, isDanger } = action;
   const isCounting = "count" in action;
-  const wrong = refusal instanceof FieldError ? refusal.field : undefined;
+  const invalidField = refusal instanceof FieldError ? refusal.field : undefined;
   const hasProgress = phase !== "asking" && total !== undefined;
   return (
     <dialog ref={dialog} class="card confirmation" aria-labelledby="action" onClose={close}>
@@ -186,10 +187,10 @@ function Confirmation(props: ConfirmationProps) {
           <Input
             key={field.name}
             field={field}
-            error={field.name === wrong ? refusal : undefined}
+            error={field.name === invalidField ? refusal : undefined}
           />
         ))}
-        {wrong === undefined && <ErrorMessage error={refusal} />}
+        {invalidField === undefined && <ErrorMessage error={refusal} />}
         <div class="row end">
           <button type="button" onClick={hasProgress ? stop : close}>
             {hasProgress ? "Stop" : "Go back"}

@@ -17,7 +17,7 @@ import { ActionButton, Empty, Name } from "./kit.tsx";
 import { IfRetriable } from "./refusals.tsx";
 import { useSteadyRows } from "./steady.ts";
 
-/** After a bad night the schedules should still be in sight. */
+/** How many cards are shown at first, so that many failures leave the schedules in sight. */
 const SHOWN = 5;
 
 /** The label of the link to an item's Job. */
@@ -29,7 +29,7 @@ const LINKS: Partial<Record<NonNullable<Attention["condition" | "kind"]>, string
 /** The conditions whose message Mesh has written. */
 const OWN_TEXTS: readonly Attention["condition"][] = ["overdue", "noWorker", "behind"];
 
-/** How many members of a card are listed at first, and with each "Show more". */
+/** How many members of a card are listed at first. "Show more" adds five times as many. */
 const MEMBERS = 10;
 
 interface Context {
@@ -70,7 +70,7 @@ export function AttentionList({
   );
 }
 
-/** Stands in for an empty list. */
+/** Replaces an empty "Needs attention", and names the next run. */
 export function AllClear(props: { readonly all: readonly ListedSchedule[]; readonly now: number }) {
   const { all, now } = props;
   const pausedUntil = usePausedUntil();
@@ -188,7 +188,7 @@ function AttentionCard({ one, all, now, hasQueue }: Context & { readonly one: At
     { ...labelled, exitCode },
     { time, work: workName },
   );
-  // A list of the counted failures would end where an inexact count has stopped.
+  // The filter `failure=open` has the same bound as the count, so it would hide the uncounted Jobs.
   const failure = one.countIsExact ? "open" : undefined;
   const list =
     hasQueue && kind === "failed" && schedule === undefined && one.count > 1
@@ -282,7 +282,7 @@ function Remedies(props: {
   );
 }
 
-/** Where more is to be seen of it. */
+/** The address of the view with the details of an item. */
 function placeOf(item: Attention): string {
   const { kind, namespace, schedule, jobId, condition, work, lastAt } = item;
   if (condition === "noWorker") return work === "" ? to.workers : to.handler(work);

@@ -98,9 +98,9 @@ export function useIsUnreliable(): boolean {
 
 /** Says that there is nothing, or that all is well. It is withdrawn while that is not known. */
 export function Empty(props: { readonly class?: string; readonly children: ComponentChildren }) {
-  const { class: look = "card quiet", children } = props;
-  if (useIsUnreliable()) return <p class={`unknown ${look}`}>Not known at the moment.</p>;
-  return <p class={`empty ${look}`}>{children}</p>;
+  const { class: classes = "card quiet", children } = props;
+  if (useIsUnreliable()) return <p class={`unknown ${classes}`}>Not known at the moment.</p>;
+  return <p class={`empty ${classes}`}>{children}</p>;
 }
 
 /** Stands in for data that has not arrived. After a failure, the view's notice says why. */

@@ -48,7 +48,8 @@ const summary = (marks: readonly Drawn[], isUnreliable: boolean): string => {
 
 /**
  * A schedule's occurrences on a timeline. The arrow keys go from one to the next, Enter opens
- * the run, or else that part of the schedule's history; the sentence of the one that is pointed at is shown and read out.
+ * the run, or that part of the history if there is no run. The description of the chosen mark is
+ * shown and read out.
  */
 export function Strip({
   marks,

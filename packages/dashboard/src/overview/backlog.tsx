@@ -100,7 +100,7 @@ export function MainGroupNote({ main }: { readonly main: MainGroup }) {
   );
 }
 
-/** The rows of the handlers name the main groups of further queues. */
+/** How many main groups the backlog card names. The handler table names the others. */
 const SHOWN_MAIN_GROUPS = 3;
 
 /** Why the queued Jobs wait, in one line over a bar of each cause's share, and whose they are. */

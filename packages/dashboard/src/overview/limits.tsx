@@ -22,7 +22,7 @@ interface Props {
   readonly handler: HandlerOverview;
 }
 
-/** More would make a row of the handlers too high. The handler's own view lists them all. */
+/** How many groups' own limits fit in a row of the handler table. A handler's view lists all. */
 const SHOWN_OWN_LIMITS = 2;
 
 /** How much of each limit is in use, and the own limits of the busiest groups. */

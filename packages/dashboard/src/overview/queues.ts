@@ -97,12 +97,12 @@ const MAX_WINDOW_SECONDS = 31 * 86_400;
  */
 export function checkLimits(changes: Readonly<Record<string, string>>, queue: QueueLimits): void {
   for (const name of ["global", "perProcess", "perGroup", "starts", "perSeconds"]) {
-    const mistake = name in changes ? mistakeIn(name, changes, queue) : undefined;
-    if (mistake !== undefined) throw new FieldError(name, mistake);
+    const message = name in changes ? errorIn(name, changes, queue) : undefined;
+    if (message !== undefined) throw new FieldError(name, message);
   }
 }
 
-function mistakeIn(
+function errorIn(
   name: string,
   changes: Readonly<Record<string, string>>,
   { ordered }: QueueLimits,

@@ -41,7 +41,7 @@ import {
 } from "../format/times.ts";
 import { countOfOccurrences, stateOf } from "../format/words.ts";
 
-// Can I trust this schedule?
+// A schedule's page: its present state, its timelines, its history and its upcoming runs.
 
 /** What happens to an occurrence that comes due while a run is active. */
 const POLICIES: Readonly<Record<string, string>> = {
@@ -183,7 +183,7 @@ function State({ row }: Pick<Props, "row">) {
   );
 }
 
-/** Deciding locks the schedule, so it is asked for only while it is shown. */
+/** Reading the current decision locks the schedule, so it is requested only while it is open. */
 function Decision({ row }: Pick<Props, "row">) {
   const [isOpen, setOpen] = useState(false);
   const path = withQuery(`schedules/${idOf(row)}/why`, { namespace: row.namespace });

@@ -16,7 +16,7 @@ import { lastHour, type Span } from "../format/schedule-timing.ts";
 import { DAY, HOUR, MINUTE } from "../format/times.ts";
 import { BacklogBanner } from "../overview/backlog.tsx";
 
-// What went wrong tonight, what comes next?
+// The list of schedules with their timelines, below what needs attention.
 
 /** The previous evening, so that the whole night is visible the next day. */
 const evening = (now: number): number => new Date(now).setHours(-6, 0, 0, 0);

@@ -39,7 +39,7 @@ it.each([
   [{ starts: "5" }, "perSeconds", "needs both numbers"],
   [{ perSeconds: "5" }, "starts", "needs both numbers"],
   [{ starts: "5", perSeconds: "0" }, "perSeconds", "from 0.001"],
-])("the form %j of an ordered queue has a mistake in %s", (form, field, text) => {
+])("the form %j of an ordered queue has an error in %s", (form, field, text) => {
   expect(() => checkLimits(changedLimits({}, form), { ordered: true })).toThrow(
     expect.objectContaining({ field, message: expect.stringContaining(text) }),
   );
