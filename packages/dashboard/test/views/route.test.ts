@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseRoute } from "../../src/api/route.ts";
+import { parseRoute, withParam } from "../../src/api/route.ts";
 
 it.each([
   ["", "", "", {}],
@@ -11,4 +11,13 @@ it.each([
 ])("the fragment %j is parsed without loss", (hash, view, name, query) => {
   const route = parseRoute(hash);
   expect([route.view, route.name, Object.fromEntries(route.params)]).toEqual([view, name, query]);
+});
+
+it.each([
+  ["b", "range=day&search=b"],
+  ["", "range=day"],
+])("setting a parameter to %j keeps the others, and the original", (value, query) => {
+  const params = new URLSearchParams("range=day&search=a");
+  expect(`${withParam(params, "search", value)}`).toBe(query);
+  expect(params.get("search")).toBe("a");
 });
