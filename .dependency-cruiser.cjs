@@ -41,14 +41,14 @@ const libraries = {
   concurrency: [],
   declaration: ["valibot", "@noble/hashes", "yaml"],
   protocol: ["valibot"],
-  scheduler: ["better-sqlite3", "@photostructure", "pg", "@opentelemetry"],
+  scheduler: ["pg", "@opentelemetry"],
   nestjs: ["@nestjs"],
   kubernetes: [],
   text: ["@exodus/bytes", "yaml"],
   zones: [],
   importers: [],
-  fleet: ["@photostructure", "fastify", "pg", "pino", "prom-client", "valibot"],
-  host: ["@photostructure", "dockerode", "pino", "valibot", "yaml"],
+  fleet: ["fastify", "pg", "pino", "prom-client", "valibot"],
+  host: ["dockerode", "pino", "valibot", "yaml"],
 };
 
 /**

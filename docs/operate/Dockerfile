@@ -1,5 +1,5 @@
 # One image with mesh-server, mesh-agent and mesh: docker build -f docs/operate/Dockerfile -t mesh .
-ARG BASE=node:24-bookworm-slim
+ARG BASE=node:26-bookworm-slim
 
 FROM ${BASE} AS build
 WORKDIR /opt/mesh
@@ -9,7 +9,6 @@ RUN npm ci --ignore-scripts \
 # Only what runs: no tools, no sources.
 RUN rm -rf node_modules \
  && npm ci --ignore-scripts --omit=dev --omit=peer -w apps/server -w apps/agent -w apps/cli \
- && rm -rf node_modules/@photostructure/sqlite/src \
  && find packages apps -mindepth 2 -maxdepth 2 ! -name dist ! -name bin ! -name package.json \
       ! -name node_modules ! -name not-built.mjs -exec rm -rf {} + \
  && find packages apps -name "*.map" -exec rm -f {} +

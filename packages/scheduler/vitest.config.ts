@@ -1,13 +1,12 @@
-import { defineConfig } from "vitest/config";
+import { fileURLToPath } from "node:url";
+import { mergeConfig } from "vitest/config";
 import { testOptions } from "../config/vitest.ts";
 
-/**
- * The quick suite loads the sources and one SQLite driver once for all files. With a process for
- * each file, the files that import no driver test `node:sqlite` where Node.js has it.
- */
+/** The quick suite loads the sources once for all files. */
 const isolate = process.env.MESH_SUITE !== "quick";
-const setupFiles = isolate ? [] : ["test/support/load-driver.ts"];
 // Tests use `vi.resetModules`, and virtual time would pass during each native `import()`.
-const options = testOptions("scheduler", { setupFiles, needsVite: true });
+const options = testOptions("scheduler", { needsVite: true });
+const bunSqlite = fileURLToPath(new URL("test/support/bun-sqlite.ts", import.meta.url));
+const alias = process.versions.bun ? [{ find: "node:sqlite", replacement: bunSqlite }] : [];
 
-export default defineConfig({ ...options, test: { ...options.test, isolate } });
+export default mergeConfig(options, { resolve: { alias }, test: { isolate } });

@@ -4,7 +4,7 @@
 // With --keep, it then leaves the registry running, and the clone in place.
 import { chmodSync, cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { delimiter, dirname, join } from "node:path";
+import { delimiter, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import { childEnvironment } from "../child-process.mjs";
@@ -82,13 +82,12 @@ await cleanUp();
 
 async function checkInstalls(clone: Project, registry: Registry, npm12: NodeJS.ProcessEnv) {
   const runtimes = findRuntimes();
-  const driver = "@photostructure/sqlite";
-  const { version, dependencies } = readManifest(clone.cwd);
+  const { version } = readManifest(clone.cwd);
   const { devDependencies } = readManifest("packages/nestjs");
   const nest = ["@nestjs/common", "@nestjs/core"].map(
     (name) => `${name}@${devDependencies?.[name]}`,
   );
-  const packages = [...names, ...nest, `${driver}@${dependencies?.[driver]}`];
+  const packages = [...names, ...nest];
   for (const example of examplesOf(readFileSync(join(clone.cwd, "README.md"), "utf8"))) {
     await step(`README: ${example.title}`, async () => {
       const project = createProject(registry);
@@ -132,12 +131,11 @@ async function checkInstalls(clone: Project, registry: Registry, npm12: NodeJS.P
   });
 }
 
-/** The variable that puts npm 12 first on the path, with a Node.js that it supports. */
+/** The variable that puts npm 12 first on the path. */
 async function findNpm12(): Promise<{ PATH: string }> {
   const cwd = join(tools, "npm-12");
   await run("npm", ["ci", "--ignore-scripts"], { cwd, env });
-  const node = dirname(process.env.MESH_TEST_NODE_24 ?? process.execPath);
-  return { PATH: [join(cwd, "node_modules/.bin"), node, env.PATH].join(delimiter) };
+  return { PATH: [join(cwd, "node_modules/.bin"), env.PATH].join(delimiter) };
 }
 
 function keepRunning(clone: Project, { url }: Registry): Promise<never> {
@@ -163,7 +161,6 @@ function createProject({ url }: Registry): Project {
 function findRuntimes(): readonly Runtime[] {
   const runtimes: Runtime[] = [[process.execPath]];
   const others = {
-    MESH_TEST_NODE_24: [],
     MESH_TEST_BUN: ["--no-install"],
     MESH_TEST_DENO: ["run", "--allow-all"],
   };

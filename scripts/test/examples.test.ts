@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, it } from "vitest";
+import { expect, it } from "vitest";
 import { plant, root } from "./planted-tree.ts";
 
 const folder = join(root, "docs/examples/tasks");
@@ -14,24 +14,17 @@ it("the README lists exactly the programs in its folder", () => {
   expect(listed.toSorted()).toEqual(programs.toSorted());
 });
 
-describe.for([
-  { name: "this Node.js", node: process.execPath },
-  { name: "Node.js 24", node: process.env.MESH_TEST_NODE_24 },
-])("on $name", ({ node }) => {
-  it.for(programs)("%s runs alone, prints one line and leaves no file", (program, { skip }) => {
-    if (node === undefined) return skip();
-    const cwd = plant({ [program]: read(program) });
-    symlinkSync(join(root, "node_modules"), join(cwd, "node_modules"));
-    const args = ["--disable-warning=ExperimentalWarning", program];
-    const { status, stdout, stderr } = spawnSync(node, args, {
-      cwd,
-      env: { TMPDIR: cwd },
-      encoding: "utf8",
-      timeout: 30_000,
-      killSignal: "SIGKILL",
-    });
-    expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
-    expect(stdout).toMatch(/^.+\n$/);
-    expect(readdirSync(cwd).sort()).toEqual([program, "node_modules"].sort());
+it.each(programs)("%s runs alone, prints one line and leaves no file", (program) => {
+  const cwd = plant({ [program]: read(program) });
+  symlinkSync(join(root, "node_modules"), join(cwd, "node_modules"));
+  const { status, stdout, stderr } = spawnSync(process.execPath, [program], {
+    cwd,
+    env: { TMPDIR: cwd },
+    encoding: "utf8",
+    timeout: 30_000,
+    killSignal: "SIGKILL",
   });
+  expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
+  expect(stdout).toMatch(/^.+\n$/);
+  expect(readdirSync(cwd).sort()).toEqual([program, "node_modules"].sort());
 });

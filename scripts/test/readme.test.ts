@@ -9,7 +9,7 @@ import { withoutUnpublished } from "../release/manual.ts";
 import { examplesOf } from "../release/rehearsal/readme.ts";
 import { stopServices } from "../release/rehearsal/services.ts";
 import { packAll, type Tarball } from "../release/tarballs.ts";
-import { publicWorkspaces, readManifest } from "../release/workspaces.ts";
+import { publicWorkspaces } from "../release/workspaces.ts";
 import { root } from "./planted-tree.ts";
 
 const TIMEOUT_MS = 300_000;
@@ -19,12 +19,9 @@ const scratch = mkdtempSync(join(tmpdir(), "mesh-readme-"));
 // `npm run` exports this setting, and an install refuses it as a variable.
 const env = { ...process.env, npm_config_allow_scripts: undefined };
 const PURE = ["@mesh/cron", "@mesh/jobs", "@mesh/concurrency", "@mesh/declaration"];
-// Without a major version, npm on Node.js 20 would choose a 1.x, the last whose `engines` fit.
-const driverMajor = readManifest(root).dependencies?.["@photostructure/sqlite"]?.match(/\d+/)?.[0];
-const DRIVER = `@photostructure/sqlite@${driverMajor}`;
 const SIZES = [
   { size: "pure", packages: PURE, mostPackages: 7 },
-  { size: "library", packages: ["@mesh/scheduler", DRIVER], mostPackages: 18 },
+  { size: "library", packages: ["@mesh/scheduler"], mostPackages: 18 },
   { size: "fleet", packages: ["@mesh/cli"], mostPackages: Infinity },
 ];
 let tarballs: readonly Tarball[] = [];

@@ -1,8 +1,8 @@
 #!/usr/bin/env node
 // This folder is CommonJS, so that `mesh cron` does not wait for the loader of ES modules.
 
-// From Node.js 22 on, what was compiled once is read the next time.
-require("node:module").enableCompileCache?.();
+// What was compiled once is read the next time.
+require("node:module").enableCompileCache();
 const start = async () =>
   process.argv[2] === "cron" ? require("../dist/cron-main.cjs") : import("../dist/main.js");
 start().catch(async (error) => {

@@ -16,14 +16,12 @@ const BLOCK = /^```(\w+)\n(.*?)^```\n(?:\n```text\n(.*?)^```\n)?/gms;
 const SERVICE = /^npx tsx (web|worker)\.ts$/m;
 const WAIT = { timeout: 60_000 };
 
-it.for([
-  { name: "this Node.js", node: process.execPath },
-  { name: "Node.js 24", node: process.env.MESH_TEST_NODE_24 },
-])("the tutorial works as written on $name", async ({ node }, { skip }) => {
-  if (node === undefined) return skip();
+it("the tutorial works as written", async () => {
   const cwd = mkdtempSync(join(tmpdir(), "mesh-tutorial-"));
   onTestFinished(() => rmSync(cwd, { recursive: true, force: true }));
-  const PATH = [dirname(node), join(root, "node_modules/.bin"), process.env.PATH].join(delimiter);
+  const PATH = [dirname(process.execPath), join(root, "node_modules/.bin"), process.env.PATH].join(
+    delimiter,
+  );
   const env: NodeJS.ProcessEnv = { PATH, NO_COLOR: "1" };
   const services: ReturnType<typeof start>[] = [];
   const text = page.replaceAll("3000", `${await freePort()}`);

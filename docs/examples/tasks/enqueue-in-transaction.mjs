@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { createScheduler } from "@mesh/scheduler";
 import { sqliteStore } from "@mesh/scheduler/sqlite";
-import { DatabaseSync } from "@photostructure/sqlite"; // or "node:sqlite", from Node.js 22.13
 
 const folder = mkdtempSync(join(tmpdir(), "shop-"));
 const file = join(folder, "shop.db");

@@ -1,6 +1,6 @@
 // How long the page's questions take with 10 000 schedules and 1 000 000 runs.
 // `node bench/page.mjs FILE` fills a new SQLite file and prints the times; it stops by itself.
-import { DatabaseSync } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { createScheduler } from "../dist/index.js";
 import { sqliteStore } from "../dist/sqlite.js";
 

@@ -13,7 +13,7 @@ const HOUR = 3_600_000;
 /** The store, with a way to send statements of one's own, and to count what it committed. */
 async function openStore() {
   if (kind === "sqlite") {
-    const { DatabaseSync } = await import("@photostructure/sqlite");
+    const { DatabaseSync } = await import("node:sqlite");
     const run = (text) => {
       const database = new DatabaseSync(place);
       database.exec(text);

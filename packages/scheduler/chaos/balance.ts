@@ -98,7 +98,7 @@ async function onPostgres(connectionString: string): Promise<Transact> {
 }
 
 async function onSqlite(file: string): Promise<Transact> {
-  const { DatabaseSync } = await import("@photostructure/sqlite");
+  const { DatabaseSync } = await import("node:sqlite");
   const database = new DatabaseSync(file, { timeout: 30_000 });
   return async (text, complete) => {
     database.exec("begin immediate");

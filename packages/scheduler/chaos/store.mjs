@@ -45,7 +45,7 @@ async function openPool(url, options = {}) {
 /** Reads rows; `table` gives the name of a table. */
 export async function openTables(place) {
   if (place.kind === "sqlite") {
-    const { DatabaseSync } = await import("@photostructure/sqlite");
+    const { DatabaseSync } = await import("node:sqlite");
     const database = new DatabaseSync(place.file, { timeout: 30_000 });
     return {
       table: (name) => `mesh_${name}`,

@@ -1,6 +1,6 @@
+import { DatabaseSync } from "node:sqlite";
 import { isDeepStrictEqual } from "node:util";
 import type { LimitChanges } from "@mesh/concurrency";
-import { DatabaseSync } from "@photostructure/sqlite";
 import * as main from "../src/index.ts";
 import { applyRetention } from "../src/jobs/maintenance.ts";
 import { isFinished } from "../src/model/phase.ts";

@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { DatabaseSync } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import pg from "pg";
 import { waitAtMost } from "../src/runtime/clock.ts";
 import type { Row } from "../src/stores/database.ts";

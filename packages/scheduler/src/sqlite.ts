@@ -9,7 +9,7 @@ import { sqlStore } from "./stores/sql/store.ts";
 import { sqliteInsertNew } from "./stores/sqlite/batch-writes.ts";
 import { commitMarks } from "./stores/sqlite/commit-marks.ts";
 import { pathOf, sqliteDatabase } from "./stores/sqlite/database.ts";
-import { defaultDriver, type SqliteDriver } from "./stores/sqlite/driver.ts";
+import { builtInDriver, type SqliteDriver } from "./stores/sqlite/driver.ts";
 import { sqliteExchange, sqliteGroupWaker } from "./stores/sqlite/exchange.ts";
 import { deleteIfExpired, sqliteExpiry } from "./stores/sqlite/expiry.ts";
 import { openFiles } from "./stores/sqlite/file.ts";
@@ -28,8 +28,8 @@ export interface SqliteOptions {
   /** The clock; `Date.now` by default. */
   readonly now?: (() => Instant) | undefined;
   /**
-   * The class with which your service opens the same file. By default it is the driver that the
-   * process has loaded, or else the first one that is installed.
+   * The class with which your service opens the same file. By default it is the runtime's own:
+   * that of `node:sqlite`, or of `bun:sqlite` under Bun.
    */
   readonly driver?: SqliteDriver | undefined;
   /** True refuses a file that another process has open, and keeps others out. */
@@ -41,8 +41,7 @@ export interface SqliteOptions {
 /**
  * Keeps schedules and Jobs in a SQLite file, in tables whose names begin with `mesh_`, beside those
  * of your own. The processes of one machine can share a file. A commit is on the disk when its call
- * returns. Node.js brings SQLite from 22.13 on; before, the package `better-sqlite3` is needed, or
- * `@photostructure/sqlite`, which needs no compiler. Under Bun, it uses `bun:sqlite`.
+ * returns.
  */
 export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
   checkFile(file);
@@ -84,10 +83,9 @@ export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
  */
 export async function lockSqlite(file: string): Promise<Pick<SqliteDatabase, "close">> {
   checkFile(file);
-  const driver = await defaultDriver();
   const path = pathOf(file);
   if (openFiles().has(path)) throw usedByThisProcess(path);
-  return takeLock(driver, path, "exclusive");
+  return takeLock(builtInDriver(), path, "exclusive");
 }
 
 function checkFile(file: unknown): void {

@@ -8,14 +8,13 @@ import { temporaryFolder } from "../test/support/examples.ts";
 const page = readFileSync(new URL("../../../docs/library/quickstart.md", import.meta.url), "utf8");
 const [, code = ""] = page.match(/^```js\n([\s\S]*?)^```$/m) ?? [];
 
-it.for([
-  { name: "this Node.js", node: process.execPath },
-  { name: "Node.js 24", node: process.env.MESH_TEST_NODE_24 },
-])("the SQLite quickstart runs on $name and exits on Ctrl+C", async ({ node }, { skip }) => {
-  if (node === undefined) return skip();
+it("the SQLite quickstart runs, and exits on Ctrl+C", async () => {
   const cwd = temporaryFolder();
   writeFileSync(join(cwd, "hello.mjs"), `${code}console.log("ready");`);
-  const child = spawn(node, ["hello.mjs"], { cwd, stdio: ["ignore", "pipe", "inherit"] });
+  const child = spawn(process.execPath, ["hello.mjs"], {
+    cwd,
+    stdio: ["ignore", "pipe", "inherit"],
+  });
   const exited = once(child, "exit");
   onTestFinished(() => void child.kill("SIGKILL"));
   let output = "";

@@ -2,8 +2,6 @@ import { spawnSync } from "node:child_process";
 import { describe, expect, it } from "vitest";
 import { inOtherProcess, newFile } from "../test/support/sqlite.ts";
 
-const NODE_24 = process.env.MESH_TEST_NODE_24;
-
 /** Runs a service on the built package, kills it, and returns what it printed and stored. */
 function killedAfter(program: string) {
   const file = newFile();
@@ -18,7 +16,7 @@ function killedAfter(program: string) {
     ${program}
     process.kill(process.pid, "SIGKILL");`;
   const { stdout, stderr, signal } = spawnSync(
-    String(NODE_24),
+    process.execPath,
     ["--input-type=module", "-e", source, file],
     { cwd: import.meta.dirname, encoding: "utf8", timeout: 30_000 },
   );
@@ -30,16 +28,27 @@ function killedAfter(program: string) {
 
 const ORDER = `own.exec("create table orders as select 'order' as id");`;
 
-describe.skipIf(!NODE_24).each([
+it("a store uses node:sqlite by default, whichever package the process has loaded", () => {
+  const result = killedAfter(`await load("@photostructure/sqlite");
+    const scheduler = make();
+    await enqueue("a");
+    const own = new (await load("node:sqlite"))(file);
+    own.exec("begin immediate"); ${ORDER}
+    await enqueue("b", own);
+    own.exec("commit");`);
+  expect(result).toEqual({ printed: [], stored: ["a", "b", "order"] });
+});
+
+describe.each([
   ["node:sqlite", "@photostructure/sqlite"],
   ["@photostructure/sqlite", "node:sqlite"],
 ])("a service that uses %s", (name, other) => {
   const twoCopies = `const Own = await load("${name}");
     const scheduler = make(await load("${other}"));`;
 
-  it("shares its driver with the store by default", () => {
+  it("shares the file with a store on its driver", () => {
     const result = killedAfter(`const Own = await load("${name}");
-      const scheduler = make();
+      const scheduler = make(Own);
       await enqueue("a");
       const own = new Own(file);
       own.exec("begin immediate"); ${ORDER}
@@ -50,8 +59,9 @@ describe.skipIf(!NODE_24).each([
   });
 
   it("keeps only the Jobs of synchronous transactions that commit", () => {
-    const result = killedAfter(`const own = new (await load("${name}"))(file); ${ORDER}
-      const scheduler = make();
+    const result = killedAfter(`const Own = await load("${name}");
+      const own = new Own(file); ${ORDER}
+      const scheduler = make(Own);
       own.exec("begin immediate");
       const calls = [enqueue("undone", own)];
       own.exec("rollback; begin immediate");

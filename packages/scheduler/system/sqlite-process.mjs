@@ -1,7 +1,8 @@
 // A process of sqlite-processes.test.ts. It evaluates each message as the body of a function.
+
+import { DatabaseSync } from "node:sqlite";
 import { createScheduler } from "@mesh/scheduler";
 import { lockSqlite, sqliteStore } from "@mesh/scheduler/sqlite";
-import { DatabaseSync } from "@photostructure/sqlite";
 
 const [file, storeOptions] = process.argv.slice(2);
 const { version, ...options } = JSON.parse(storeOptions);

@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { type Consumer, installPacked } from "./packed.ts";
 
-const node24 = process.env.MESH_TEST_NODE_24;
 const service = readFileSync(new URL("stacks/bundled.ts", import.meta.url), "utf8");
 const SERVED = ["served /", "served /page.js", "served /page.css", "served /api/jobs"];
 const TRACING = `import { trace } from "@opentelemetry/api";
@@ -31,8 +30,10 @@ afterAll(() => {
   traced?.remove();
 });
 
-const linesOf = (node: string, ...args: string[]) =>
-  execFileSync(node, args, { encoding: "utf8", stdio: "pipe", timeout: 60_000 }).trim().split("\n");
+const linesOf = (...args: string[]) =>
+  execFileSync(process.execPath, args, { encoding: "utf8", stdio: "pipe", timeout: 60_000 })
+    .trim()
+    .split("\n");
 
 describe.each([
   { source: "esm", format: "esm" },
@@ -62,22 +63,22 @@ describe.each([
   }
 
   it("runs Jobs and serves the dashboard without optional peers", async () => {
-    expect(linesOf(process.execPath, await bundle(bare, service))).toEqual(["handled", ...SERVED]);
+    expect(linesOf(await bundle(bare, service))).toEqual(["handled", ...SERVED]);
   });
 
   it("carries its own time zone data", async () => {
     const file = await bundle(bare, ZONED);
-    expect(linesOf(process.execPath, file)).toEqual(["2027-02-15T16:00:00.000Z"]);
+    expect(linesOf(file)).toEqual(["2027-02-15T16:00:00.000Z"]);
   });
 
   it("traces attempts if OpenTelemetry is installed", async () => {
     const file = await bundle(traced, `${TRACING}\n${service}`);
-    expect(linesOf(process.execPath, file)).toEqual(["handled", "work mail", ...SERVED]);
+    expect(linesOf(file)).toEqual(["handled", "work mail", ...SERVED]);
   });
 
-  it.skipIf(node24 === undefined)("uses node:sqlite, or reports that it is missing", async () => {
+  it("uses node:sqlite, or reports that it is missing", async () => {
     const args = [await bundle(bare, service), "sqlite"];
-    expect(linesOf(String(node24), ...args)).toEqual(["handled", ...SERVED]);
-    expect(linesOf(String(node24), "--no-experimental-sqlite", ...args)).toEqual(["noDriver"]);
+    expect(linesOf(...args)).toEqual(["handled", ...SERVED]);
+    expect(linesOf("--no-experimental-sqlite", ...args)).toEqual(["noDriver"]);
   });
 });

@@ -13,7 +13,7 @@ const root = join(import.meta.dirname, "../../..");
 const NEST = ["common", "core", "platform-express", "platform-fastify", "testing"].map(
   (name) => `@nestjs/${name}`,
 );
-const OTHERS = ["@photostructure/sqlite", "@swc/core", "pg", "reflect-metadata", "rxjs"];
+const OTHERS = ["@swc/core", "pg", "reflect-metadata", "rxjs"];
 const COPIED = ["packages/nestjs/test", "packages/nestjs/system", "docs/library/nestjs.md"];
 
 /** `Traced` wraps a method, and `Bound` also binds it to its instance. */

@@ -16,7 +16,6 @@ const guide = readFileSync(new URL("../../../docs/library/nextjs.md", import.met
 const blocks = [...guide.matchAll(/^```[jt]s\n\/\/ (\S+)\n(.*?)^```$/gms)];
 
 const NEXT = ["next", "react", "react-dom", "typescript", "@types/node", "@types/react"];
-const NODE = process.env.MESH_TEST_NODE_24 ?? process.execPath;
 const LOOPBACK = "-H 127.0.0.1 -p 0";
 const POLL = { timeout: 60_000 };
 const ADMIN = { headers: { cookie: "user=ada" } };
@@ -81,7 +80,9 @@ function write(file: string, code: string): void {
 
 /** Runs a shell command in its own process group, which is killed after the test. */
 function run(command: string, variables: NodeJS.ProcessEnv = {}) {
-  const PATH = [dirname(NODE), at("node_modules/.bin"), process.env.PATH].join(delimiter);
+  const PATH = [dirname(process.execPath), at("node_modules/.bin"), process.env.PATH].join(
+    delimiter,
+  );
   const child = spawn("sh", ["-c", `exec env ${command}`], {
     cwd: consumer.folder,
     env: { PATH, HOME: consumer.folder, NEXT_TELEMETRY_DISABLED: "1", NO_COLOR: "1", ...variables },

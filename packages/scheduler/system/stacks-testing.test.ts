@@ -10,16 +10,13 @@ import { type Consumer, installPacked } from "./packed.ts";
 
 const PURE = ["cron", "jobs", "concurrency", "declaration"];
 const FORMATS = ["import", "require"];
-const isOldNode = Number.parseInt(process.versions.node, 10) < 22;
-/** fast-check 5 needs Node.js 22 or later. */
-const NEW_NODE = isOldNode ? process.env.MESH_TEST_NODE_24 : process.execPath;
 
 let consumer: Consumer;
 const at = (...path: readonly string[]) => join(consumer.folder, ...path);
 const fixture = (file: string) => new URL(`stacks/${file}`, import.meta.url);
 
 beforeAll(async () => {
-  const tools = ["@photostructure/sqlite", "fast-check", "fast-check-3", "sinon"];
+  const tools = ["fast-check", "fast-check-3", "sinon"];
   consumer = await installPacked(tools, ["declaration"]);
   cpSync(fixture("mock-timers.mjs"), at("mock-timers.mjs"));
 }, 600_000);
@@ -39,17 +36,19 @@ function projectWith(name: string, source: string): string {
 const ownFastCheck = dirname(createRequire(import.meta.url).resolve("fast-check/package.json"));
 
 describe.each([
-  { name: "3.10", source: () => at("node_modules/fast-check-3"), node: process.execPath },
-  { name: "4", source: () => ownFastCheck, node: process.execPath },
-  { name: "5 or later", source: () => at("node_modules/fast-check"), node: NEW_NODE },
-])("with fast-check $name", ({ name, source, node }) => {
+  { name: "3.10", source: () => at("node_modules/fast-check-3") },
+  { name: "4", source: () => ownFastCheck },
+  { name: "5 or later", source: () => at("node_modules/fast-check") },
+])("with fast-check $name", ({ name, source }) => {
   let cwd: string;
   beforeAll(() => {
     cwd = projectWith(`fast-check ${name}`, source());
   });
 
-  it.runIf(node).each(FORMATS)("every arbitrary generates valid values after %s", async (how) => {
-    const { stdout } = await promisify(execFile)(String(node), ["arbitraries.mjs", how], { cwd });
+  it.each(FORMATS)("every arbitrary generates valid values after %s", async (how) => {
+    const { stdout } = await promisify(execFile)(process.execPath, ["arbitraries.mjs", how], {
+      cwd,
+    });
     const { version } = JSON.parse(readFileSync(join(source(), "package.json"), "utf8"));
     expect(JSON.parse(stdout)).toEqual({ version, values: 600 });
   });

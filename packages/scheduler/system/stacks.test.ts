@@ -1,4 +1,3 @@
-import { execFileSync } from "node:child_process";
 import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import pg from "pg";
@@ -10,7 +9,6 @@ import { installLibraries, type LibraryConsumer } from "./install-libraries.ts";
 import { libraries } from "./stacks/libraries.ts";
 
 const hasPostgres = process.env.MESH_TEST_POSTGRES_URL !== undefined;
-const NODE_24 = process.env.MESH_TEST_NODE_24;
 const POLL = { timeout: 30_000 };
 const nightly = { name: "nightly", schedule: "0 2 1 1 *", jobTemplate: { work: "mail" } };
 const changed = { ...nightly, schedule: "0 3 1 1 *" };
@@ -21,7 +19,7 @@ const at = (file: string) => join(consumer.folder, file);
 
 beforeAll(async () => {
   if (!hasPostgres) return;
-  consumer = await installLibraries(["@photostructure/sqlite", "better-sqlite3", "jest"]);
+  consumer = await installLibraries(["better-sqlite3", "jest"]);
   ({ load } = consumer);
   for (const file of ["fake-timers.ts", "better-sqlite3.ts"]) {
     cpSync(new URL(`stacks/${file}`, import.meta.url), at(file));
@@ -130,11 +128,9 @@ it.runIf(hasPostgres).each(["Prisma 7", "postgres.js", "TypeORM", "Sequelize"])(
   },
 );
 
-// Only the versions of better-sqlite3 that need Node.js 22 contain their binaries.
-it.runIf(hasPostgres && NODE_24)("better-sqlite3 commits and rolls back Jobs", async () => {
+it.runIf(hasPostgres)("better-sqlite3 commits and rolls back Jobs", async () => {
   await consumer.compile("better-sqlite3.ts", "better-sqlite3.js");
-  const options = { cwd: consumer.folder, encoding: "utf8", timeout: 100_000 } as const;
-  expect(JSON.parse(execFileSync(String(NODE_24), ["better-sqlite3.js"], options))).toEqual({
+  expect(JSON.parse(await consumer.node(["better-sqlite3.js"]))).toEqual({
     ids: ["better", "drizzle", "knex", "kysely"].flatMap((library) =>
       ["again", "kept", "kept-unique"].map((id) => `${library}-${id}`),
     ),

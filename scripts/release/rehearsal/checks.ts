@@ -116,7 +116,6 @@ export async function checkServerAndAgent(project: Project, version: string): Pr
   const agent = startService("npx", [...LOCAL, "mesh-agent", "--config", "agent.yaml"], project);
   await checkJob(agent, operator);
   assert.ok((await mesh(operator, "version")).includes(version));
-  // A backup runs in a child process, which has to find the SQLite driver by itself.
   await mesh(operator, "backup", "backup.db");
   assert.match(readFileSync(join(project.cwd, "backup.db"), "latin1"), /^SQLite format 3/);
   await agent.stop();

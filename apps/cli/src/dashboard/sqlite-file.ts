@@ -1,17 +1,20 @@
 import { statSync } from "node:fs";
+import type { DatabaseSync } from "node:sqlite";
 import { isStoreError } from "@mesh/scheduler";
 import { internalOf } from "@mesh/scheduler/internal";
 import { sqliteStore } from "@mesh/scheduler/sqlite";
-import { DatabaseSync } from "@photostructure/sqlite";
 import { cannot } from "../errors/command-error.ts";
 import { type Source, versionError } from "./source.ts";
+
+// tsup would strip the `node:` prefix from an import, and this module exists only with it.
+const sqlite = process.getBuiltinModule("node:sqlite");
 
 const CREATE = "check the path, or start your service once to create the tables";
 const NOT_A_DATABASE = 26;
 
 /** A SQLite file that a service has created. Opening it writes nothing to the database. */
 export function sqliteSource(file: string): Source {
-  const store = internalOf(sqliteStore(file, { driver: DatabaseSync, migrate: false }));
+  const store = internalOf(sqliteStore(file, { migrate: false }));
   return {
     label: file,
     async open(isReadOnly) {
@@ -40,10 +43,10 @@ function checkTables(file: string): void {
 }
 
 function listTables(file: string): readonly unknown[] {
-  let database: InstanceType<typeof DatabaseSync> | undefined;
+  let database: DatabaseSync | undefined;
   try {
     if (!statSync(file).isFile()) throw new Error("it is not a file");
-    database = new DatabaseSync(file, { timeout: 5_000 });
+    database = new sqlite.DatabaseSync(file, { timeout: 5_000 });
     const rows = database.prepare("select name from sqlite_master where type = 'table'").all();
     return rows.map(({ name }) => name);
   } catch (error) {

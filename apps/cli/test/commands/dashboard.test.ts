@@ -1,8 +1,8 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { createScheduler } from "@mesh/scheduler";
 import { migrationSql, sqliteStore } from "@mesh/scheduler/sqlite";
-import { DatabaseSync } from "@photostructure/sqlite";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { parseDatabaseUrl } from "../../src/dashboard/database-url.ts";
 import { mesh, temporaryFolder } from "../support/mesh.ts";

@@ -1,7 +1,6 @@
 import { execFile } from "node:child_process";
 import { createReadStream, rmSync } from "node:fs";
 import { open, statfs } from "node:fs/promises";
-import { createRequire } from "node:module";
 import { dirname } from "node:path";
 import type { Readable } from "node:stream";
 import { promisify } from "node:util";
@@ -13,8 +12,8 @@ import type { Database } from "./tables.ts";
  * Copies a snapshot of a database. It runs in a child process, because a large copy would block the
  * event loop.
  */
-const COPY = `const [driver, from, to] = process.argv.slice(1);
-const { DatabaseSync } = require(driver);
+const COPY = `const [from, to] = process.argv.slice(1);
+const { DatabaseSync } = require("node:sqlite");
 const database = new DatabaseSync(from);
 database.exec("pragma busy_timeout = 10000");
 database.prepare("vacuum into ?").run(to);
@@ -63,8 +62,7 @@ async function makeCopy(database: Database) {
   }
   await (await open(copy, "w", 0o600)).close();
   try {
-    const driver = createRequire(import.meta.url).resolve("@photostructure/sqlite");
-    await promisify(execFile)(process.execPath, ["-e", COPY, driver, file, copy]);
+    await promisify(execFile)(process.execPath, ["-e", COPY, file, copy]);
     const handle = await open(copy);
     const { size } = await handle.stat();
     return { bytes: size, content: createReadStream(copy, { fd: handle }) };

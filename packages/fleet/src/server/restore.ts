@@ -14,8 +14,8 @@ import { isStoreError, type Store } from "@mesh/scheduler";
 import { type ControlPlane, createControlPlane } from "@mesh/scheduler/control-plane";
 import { lockSqlite, sqliteStore } from "@mesh/scheduler/sqlite";
 import { systemZones } from "@mesh/zones";
-import { DatabaseSync } from "@photostructure/sqlite";
 import { databaseFileOf, earlierCopyOf, protectDataFolder } from "../db/data-dir.ts";
+import { openSqlite } from "../db/open-sqlite.ts";
 import { isStartError, StartError } from "../errors/start-error.ts";
 import { holdRestoredNodes } from "../nodes/hold.ts";
 import { holdRestoredJobs } from "../nodes/restored-jobs.ts";
@@ -179,7 +179,7 @@ function setAside(file: string, now: number): string | undefined {
   if (!existsSync(file) || statSync(file).size === 0) return undefined;
   try {
     // Merge the write-ahead log of a killed server, so that the file is complete by itself.
-    const database = new DatabaseSync(file);
+    const database = openSqlite(file);
     database.exec("pragma wal_checkpoint(truncate)");
     database.close();
   } catch {

@@ -1,7 +1,7 @@
 import { createControlPlane } from "@mesh/scheduler/control-plane";
 import { sqliteStore } from "@mesh/scheduler/sqlite";
-import { DatabaseSync } from "@photostructure/sqlite";
 import { migrate } from "../db/migrations.ts";
+import { openSqlite } from "../db/open-sqlite.ts";
 import { convertJobs, SELECT_STORED_IDS } from "./convert-jobs.ts";
 import { convertSchedules } from "./convert-schedules.ts";
 import { createPrivateFile, removeDatabase, withDatabase } from "./format1-file.ts";
@@ -76,8 +76,8 @@ export async function convertDatabase(options: {
 }): Promise<readonly string[]> {
   const { from, to, now } = options;
   withDatabase(from, (database) => {
-    const { quick_check: result } = database.prepare("pragma quick_check(1)").get();
-    if (result !== "ok") throw new Error(result);
+    const result = database.prepare("pragma quick_check(1)").get()?.quick_check;
+    if (result !== "ok") throw new Error(String(result));
     // Unlike a checkpoint, this fails while another program has the file open.
     database.exec("pragma journal_mode = delete");
   });
@@ -85,8 +85,8 @@ export async function convertDatabase(options: {
   const warnings = await importSchedulerData(from, to, now);
   removeDatabase(`${to}-lock`);
   withDatabase(to, (database) => {
-    database.function("without_nul", (bytes: Uint8Array | null) =>
-      Buffer.from(bytes ?? [])
+    database.function("without_nul", (bytes) =>
+      Buffer.from((bytes as Uint8Array | null) ?? [])
         .toString()
         .replaceAll("\0", "\ufffd"),
     );
@@ -105,9 +105,9 @@ async function importSchedulerData(
   to: string,
   now: number,
 ): Promise<readonly string[]> {
-  const scheduler = createControlPlane({ store: sqliteStore(to, { driver: DatabaseSync }) });
+  const scheduler = createControlPlane({ store: sqliteStore(to) });
   await scheduler.open();
-  const source = new DatabaseSync(":memory:");
+  const source = openSqlite(":memory:");
   try {
     await migrate(scheduler.connection);
     source.prepare("attach ? as format1").run(from);

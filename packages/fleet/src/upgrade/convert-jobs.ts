@@ -1,9 +1,9 @@
+import type { DatabaseSync } from "node:sqlite";
 import type { ScheduleState } from "@mesh/concurrency";
 import { parseQuantity } from "@mesh/declaration";
 import { type JobSpec, type JobState, parseJobState, type Task } from "@mesh/jobs";
 import type { JobTemplate } from "@mesh/scheduler";
 import type { ImportedJob, ImportOperations, RunFacts } from "@mesh/scheduler/control-plane";
-import type { DatabaseSyncInstance } from "@photostructure/sqlite";
 import { readStored } from "../db/json.ts";
 import { readBatches } from "./format1-file.ts";
 
@@ -61,7 +61,7 @@ const MAX_MESSAGE_BYTES = 4096;
 
 /** Copies all Jobs with their attempts, and returns a warning for each unreadable one. */
 export async function convertJobs(
-  source: DatabaseSyncInstance,
+  source: DatabaseSync,
   target: ImportOperations,
 ): Promise<readonly string[]> {
   source.exec(MAP_IDS);
@@ -69,7 +69,7 @@ export async function convertJobs(
   const warnings: string[] = [];
   const convert = (row: JobRow): ImportedJob => {
     const { namespace } = row;
-    const tasks = selectTasks.all(row.id) as readonly TaskRow[];
+    const tasks = selectTasks.all(row.id) as unknown as readonly TaskRow[];
     const job = {
       namespace,
       id: row.stored_id,

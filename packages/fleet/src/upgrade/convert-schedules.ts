@@ -1,3 +1,4 @@
+import type { DatabaseSync } from "node:sqlite";
 import { baseOf, parseScheduleState } from "@mesh/concurrency";
 import { DEFAULT_REQUESTS } from "@mesh/jobs/internal";
 import type {
@@ -6,7 +7,6 @@ import type {
   LedgerRecord,
   ScheduleRecord,
 } from "@mesh/scheduler/control-plane";
-import type { DatabaseSyncInstance } from "@photostructure/sqlite";
 import { withDefaults } from "../model/job-spec.ts";
 import { convertSpec } from "./convert-jobs.ts";
 import { readBatches } from "./format1-file.ts";
@@ -71,7 +71,7 @@ const SELECT_EVIDENCE = `
 
 /** Copies schedules, the ledger and evidence, after the Jobs. Returns warnings. */
 export async function convertSchedules(
-  source: DatabaseSyncInstance,
+  source: DatabaseSync,
   target: ImportOperations,
   now: number,
 ): Promise<readonly string[]> {

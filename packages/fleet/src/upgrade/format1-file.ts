@@ -1,6 +1,7 @@
 import { closeSync, fsyncSync, openSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
+import type { DatabaseSync } from "node:sqlite";
+import { openSqlite } from "../db/open-sqlite.ts";
 import { StartError } from "../errors/start-error.ts";
 
 // Format 1 is the database of release 938587e.
@@ -15,8 +16,8 @@ const SQLITE_BUSY = 5;
 export type FileKind = "format1" | "empty" | "placeholder" | "other";
 
 /** Opens a database for the duration of `work`. */
-export function withDatabase<T>(file: string, work: (database: DatabaseSyncInstance) => T): T {
-  const database = new DatabaseSync(file);
+export function withDatabase<T>(file: string, work: (database: DatabaseSync) => T): T {
+  const database = openSqlite(file);
   try {
     return work(database);
   } finally {
@@ -29,7 +30,7 @@ const BATCH_ROWS = 1_000;
 const openStatements = new Set<object>();
 
 /** Yields the rows of a query in batches, so that a large table need not fit in memory. */
-export function* readBatches<T>(database: DatabaseSyncInstance, query: string): Generator<T[]> {
+export function* readBatches<T>(database: DatabaseSync, query: string): Generator<T[]> {
   const statement = database.prepare(query);
   openStatements.add(statement);
   try {
@@ -51,7 +52,7 @@ export function identifyFile(file: string): FileKind {
       database
         .prepare(`select name from ${table}`)
         .all()
-        .map(({ name }) => name);
+        .map(({ name }) => String(name));
     const objects = namesIn("sqlite_master");
     if (!objects.includes("kysely_migration")) return objects.length === 0 ? "empty" : "other";
     const migrations = namesIn("kysely_migration").join();
@@ -75,7 +76,7 @@ export function writePlaceholder(file: string): void {
 
 /** Takes the lock that a running server of the old release holds. It ends with the process. */
 export function lockFormat1(dataDir: string): { close(): void } {
-  const lock = new DatabaseSync(join(dataDir, "server.lock"));
+  const lock = openSqlite(join(dataDir, "server.lock"));
   try {
     lock.exec("pragma busy_timeout = 0; pragma locking_mode = exclusive; begin exclusive");
     return lock;

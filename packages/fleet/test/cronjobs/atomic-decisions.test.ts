@@ -1,4 +1,4 @@
-import { DatabaseSync } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { describe, expect, it } from "vitest";
 import { IMAGE, MINUTE, NOON, startBench, temporaryFolder } from "../support/harness.ts";
 

@@ -1,5 +1,5 @@
+import { DatabaseSync } from "node:sqlite";
 import type { SqlStore } from "@mesh/scheduler/internal";
-import { DatabaseSync } from "@photostructure/sqlite";
 import { describe, expect, it } from "vitest";
 import {
   type Bench,

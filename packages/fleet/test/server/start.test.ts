@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
+import { DatabaseSync } from "node:sqlite";
 import { createClient } from "@mesh/protocol";
 import { systemZones } from "@mesh/zones";
-import { DatabaseSync } from "@photostructure/sqlite";
 import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import packageFile from "../../package.json" with { type: "json" };
 import {

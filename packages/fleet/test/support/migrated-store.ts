@@ -1,8 +1,8 @@
 import { existsSync, writeFileSync } from "node:fs";
+import { DatabaseSync } from "node:sqlite";
 import type { Store } from "@mesh/scheduler";
 import { createControlPlane } from "@mesh/scheduler/control-plane";
 import { type SqliteDriver, sqliteStore } from "@mesh/scheduler/sqlite";
-import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
 import { migrate } from "../../src/db/migrations.ts";
 
 let emptyDatabase: Promise<Uint8Array> | undefined;
@@ -22,7 +22,7 @@ export async function migratedSqliteStore(file: string, now: () => number): Prom
 }
 
 async function migrateEmptyDatabase(): Promise<Uint8Array> {
-  const opened: DatabaseSyncInstance[] = [];
+  const opened: DatabaseSync[] = [];
   const driver = driverWith((database) => opened.push(database));
   const scheduler = createControlPlane({ store: sqliteStore(":memory:", { driver }) });
   await scheduler.open();
@@ -34,7 +34,7 @@ async function migrateEmptyDatabase(): Promise<Uint8Array> {
   return image;
 }
 
-function driverWith(onOpen: (database: DatabaseSyncInstance) => void): SqliteDriver {
+function driverWith(onOpen: (database: DatabaseSync) => void): SqliteDriver {
   return new Proxy(DatabaseSync, {
     construct(Driver, [file]) {
       const database = new Driver(file);

@@ -7,8 +7,8 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
+import { DatabaseSync } from "node:sqlite";
 import { createClient, type MeshClient } from "@mesh/protocol";
-import { DatabaseSync } from "@photostructure/sqlite";
 import { describe, expect, it } from "vitest";
 import { restoreState, type ServerConfig, startServer } from "../../src/index.ts";
 import { withDatabase } from "../../src/upgrade/format1-file.ts";

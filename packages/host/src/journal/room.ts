@@ -1,5 +1,5 @@
 import { linkSync, rmSync, statfsSync } from "node:fs";
-import type { DatabaseSyncInstance } from "@photostructure/sqlite";
+import type { DatabaseSync } from "node:sqlite";
 
 // Keeps disk space for the journal, so that an agent can report a full disk and free it. The room
 // is inside SQLite's file and log, where a Job that is filling the disk cannot take it.
@@ -9,7 +9,7 @@ const ROOM_BYTES = 4 * 1024 * 1024;
 const IN_MEMORY = ":memory:";
 
 /** Grows the file and its log as far as the disk allows, and frees the new pages. */
-export function reserveRoom(database: DatabaseSyncInstance, file: string): void {
+export function reserveRoom(database: DatabaseSync, file: string): void {
   if (file === IN_MEMORY) return;
   const { bavail, bsize } = statfsSync(file);
   // A log whose pages do not fit into the file could never be emptied.
@@ -26,7 +26,7 @@ export function reserveRoom(database: DatabaseSyncInstance, file: string): void 
 }
 
 /** Reserves room again once records have taken half of it. */
-export function restoreRoom(database: DatabaseSyncInstance, file: string): void {
+export function restoreRoom(database: DatabaseSync, file: string): void {
   if (freeBytes(database) < ROOM_BYTES / 2) reserveRoom(database, file);
 }
 
@@ -47,7 +47,7 @@ export function releaseRoomOfLog(file: string): void {
   }
 }
 
-function freeBytes(database: DatabaseSyncInstance): number {
+function freeBytes(database: DatabaseSync): number {
   const text =
     "select freelist_count * page_size as bytes from pragma_freelist_count, pragma_page_size";
   return Number(database.prepare(text).get()?.bytes);

@@ -1,9 +1,9 @@
 import { randomUUID } from "node:crypto";
 import { closeSync, openSync } from "node:fs";
+import type { DatabaseSync } from "node:sqlite";
 import { isScheduleStateError, parseScheduleState } from "@mesh/concurrency";
 import type { AppliedResource, HostDeclaration } from "@mesh/declaration";
 import type { Report } from "@mesh/protocol";
-import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
 import { StartError } from "../runtime/start-error.ts";
 import type {
   InstalledSchedule,
@@ -16,6 +16,9 @@ import type {
   TaskRecord,
 } from "./journal.ts";
 import { keepRoomOfLog, releaseRoomOfLog, reserveRoom, restoreRoom } from "./room.ts";
+
+// tsup would strip the `node:` prefix from an import, and this module exists only with it.
+const sqlite = process.getBuiltinModule("node:sqlite");
 
 /** Raised by each change of the tables below. */
 const FORMAT = 1;
@@ -114,7 +117,7 @@ export function sqliteJournal(file: string): Journal {
 }
 
 /** Commits all that `work` does, or nothing; within another transaction it is a part of that. */
-function transact<T>(database: DatabaseSyncInstance, work: () => T): T {
+function transact<T>(database: DatabaseSync, work: () => T): T {
   if (database.isTransaction) return work();
   database.exec("begin immediate");
   try {
@@ -127,12 +130,12 @@ function transact<T>(database: DatabaseSyncInstance, work: () => T): T {
   }
 }
 
-function open(file: string): DatabaseSyncInstance {
-  let database: DatabaseSyncInstance | undefined;
+function open(file: string): DatabaseSync {
+  let database: DatabaseSync | undefined;
   try {
     releaseRoomOfLog(file);
     createPrivateFile(file);
-    database = new DatabaseSync(file);
+    database = new sqlite.DatabaseSync(file);
     database.exec(`pragma busy_timeout = 250; pragma locking_mode = exclusive;
       pragma journal_mode = wal; pragma synchronous = full; pragma wal_autocheckpoint = 250`);
     migrate(database);
@@ -156,10 +159,10 @@ function createPrivateFile(file: string): void {
   }
 }
 
-const pragma = (database: DatabaseSyncInstance, name: string): unknown =>
+const pragma = (database: DatabaseSync, name: string): unknown =>
   Object.values(database.prepare(`pragma ${name}`).get() ?? {})[0];
 
-function migrate(database: DatabaseSyncInstance): void {
+function migrate(database: DatabaseSync): void {
   transact(database, () => {
     const found = pragma(database, "user_version") as number;
     if (found > FORMAT) {
@@ -215,7 +218,7 @@ function damaged(file: string, error: unknown): StartError {
   );
 }
 
-function createEntries(database: DatabaseSyncInstance) {
+function createEntries(database: DatabaseSync) {
   const get = database.prepare("SELECT body FROM entries WHERE kind = ? AND key = ?");
   const all = database.prepare("SELECT key, body FROM entries WHERE kind = ? ORDER BY key");
   const put = database.prepare(
@@ -252,7 +255,7 @@ function journalId(entries: ReturnType<typeof createEntries>): string {
 
 type Reports = Pick<Journal, "addReport" | "pendingReports" | "acknowledge" | "records">;
 
-function createReports(database: DatabaseSyncInstance, id: string): Reports {
+function createReports(database: DatabaseSync, id: string): Reports {
   const add = database.prepare("INSERT INTO reports (body) VALUES (?)");
   const read = "SELECT seq, body FROM reports";
   const pending = database.prepare(`${read} WHERE acknowledged = 0 ORDER BY seq LIMIT ?`);
@@ -320,7 +323,7 @@ type Pieces = Pick<
 >;
 
 /** The pieces of output that the server does not have yet. */
-function createPieces(database: DatabaseSyncInstance): Pieces {
+function createPieces(database: DatabaseSync): Pieces {
   database.exec(PIECES_TABLE);
   const add = database.prepare("INSERT INTO pieces (run, length, body) VALUES (?, ?, ?)");
   const next = database.prepare(

@@ -12,8 +12,6 @@ import { type Assignment, TASK_PROGRAM, type Task, type Work } from "./tasks/tas
 export const TIMEOUT_MS = 600_000;
 
 export interface Bench extends Options {
-  /** The executable of every measured process. */
-  readonly node: string;
   readonly signal: AbortSignal;
 }
 
@@ -94,7 +92,7 @@ export async function runProgram<Result = Sample>(
   bench: Bench,
   args: readonly string[],
 ): Promise<Result> {
-  const child = spawn(bench.node, args, {
+  const child = spawn(process.execPath, args, {
     stdio: ["ignore", "pipe", "inherit"],
     timeout: TIMEOUT_MS + Math.ceil(bench.snapshotSeconds * 1000),
     signal: bench.signal,

@@ -2,14 +2,13 @@
 // (tasks/) in fresh processes, against one library (libraries/). To add a figure, add a row to a
 // section, or a section to pages.ts.
 
-import { execFileSync, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 import { join } from "node:path";
 import type { Bench } from "./measure.ts";
 import { parseOptions, USAGE } from "./options.ts";
 import { publish, SECTIONS } from "./pages.ts";
-import { findNode } from "./peers.ts";
 import { checkPostgres } from "./storage.ts";
 
 async function main(args: string[], signal: AbortSignal): Promise<void> {
@@ -27,7 +26,7 @@ async function main(args: string[], signal: AbortSignal): Promise<void> {
   );
   if (selected.length === 0)
     throw new Error("these libraries cannot run these workloads; add mesh to --libraries");
-  const bench: Bench = { ...options, signal, node: findNode(options.peersFolder) };
+  const bench: Bench = { ...options, signal };
   const environment = describeEnvironment(bench, await checkPostgres(bench));
   // Shortens the start of every measured process, which would otherwise strip types again.
   process.env.NODE_COMPILE_CACHE = join(bench.peersFolder, "compile-cache");
@@ -45,11 +44,11 @@ async function main(args: string[], signal: AbortSignal): Promise<void> {
   }
 }
 
-function describeEnvironment({ node, meshFolder }: Bench, postgres: string): string {
+function describeEnvironment({ meshFolder }: Bench, postgres: string): string {
   const git = spawnSync("git", ["rev-parse", "--short", "HEAD"], { cwd: meshFolder });
   const facts = [
     `${cpus()[0]?.model.trim()}, ${availableParallelism()} cores`,
-    `Node.js ${execFileSync(node, ["-p", "process.versions.node"]).toString().trim()}`,
+    `Node.js ${process.versions.node}`,
     postgres,
     `commit ${git.status === 0 ? git.stdout.toString().trim() : "unknown"}`,
     new Date().toISOString().slice(0, 10),

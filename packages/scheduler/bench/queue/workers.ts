@@ -107,7 +107,6 @@ function forkWorker(
   const profiled = task.processIndex === 0 ? bench : { ...bench, profileFolder: undefined };
   const assignment = assign(profiled, subject, { ...task, kind: "serve" });
   const child = fork(TASK_PROGRAM, [JSON.stringify(assignment)], {
-    execPath: bench.node,
     execArgv: [],
     stdio: ["ignore", "ignore", "inherit", "ipc"],
   });

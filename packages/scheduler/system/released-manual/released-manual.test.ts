@@ -161,10 +161,7 @@ async function runProgram(example: Example): Promise<void> {
   const isFragment = example.language === "js" && !/import .*"@mesh\/\w+"/.test(example.code);
   const code = [
     isFragment ? 'import "../../globals.ts";' : "",
-    printingValues(example)
-      .replace(/^$/m, OMISSIONS[example.id] ?? "")
-      // Node.js 20 has no built-in SQLite, and this package has the same API.
-      .replace('"node:sqlite"', '"@photostructure/sqlite"'),
+    printingValues(example).replace(/^$/m, OMISSIONS[example.id] ?? ""),
     sequel,
     `console.log("${LAST_LINE}");`,
   ];

@@ -9,13 +9,14 @@ type Transact = (enqueue: Enqueue, end: () => void) => unknown;
 
 const load = createRequire(import.meta.url);
 const FILE = "service.db";
-const database = new (load("better-sqlite3"))(FILE);
+const driver = load("better-sqlite3");
+const database = new driver(FILE);
 const drizzle = load("drizzle-orm/better-sqlite3").drizzle({ client: database });
 const { Kysely, SqliteDialect } = load("kysely");
 const kysely = new Kysely({ dialect: new SqliteDialect({ database }) });
 const connection = { filename: FILE };
 const knex = load("knex")({ client: "better-sqlite3", connection, useNullAsDefault: true });
-const store = load("@mesh/scheduler/sqlite").sqliteStore(FILE);
+const store = load("@mesh/scheduler/sqlite").sqliteStore(FILE, { driver });
 const scheduler: Scheduler = load("@mesh/scheduler").createScheduler({ store });
 
 const synchronously = (enqueue: Enqueue, end: () => void) => (transaction: unknown) => {

@@ -10,7 +10,6 @@ const load = format === "require" ? require : (id) => import(id);
 const realTimeout = setTimeout;
 const realSleep = (ms) => new Promise((resolve) => realTimeout(resolve, ms));
 const { mock, useFakeTimers: fakeWithSinon } = require(tool);
-const { DatabaseSync } = require("@photostructure/sqlite");
 
 function fakeTimers() {
   if (tool === "sinon") return fakeWithSinon({ now: Date.now() });
@@ -56,9 +55,8 @@ const TESTS = {
       }
     }),
   "a worker in memory": () => runStarted(memoryStore(Date.now)),
-  "a worker on SQLite": () => runStarted(sqliteStore(":memory:", { driver: DatabaseSync })),
-  "a worker on an SQLite file": () =>
-    runStarted(sqliteStore(`${process.pid}.db`, { driver: DatabaseSync })),
+  "a worker on SQLite": () => runStarted(sqliteStore(":memory:")),
+  "a worker on an SQLite file": () => runStarted(sqliteStore(`${process.pid}.db`)),
 };
 
 /** These need the real `setTimeout`, which the package can copy only before it is faked. */

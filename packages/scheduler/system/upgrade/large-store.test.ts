@@ -1,10 +1,10 @@
 import { createHash } from "node:crypto";
 import { copyFileSync, readFileSync, statSync } from "node:fs";
+import { DatabaseSync } from "node:sqlite";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import type { RemoteJobs } from "../../src/control-plane/remote-jobs.ts";
 import { remoteMark } from "../../src/model/phase.ts";
-import { defaultDriver } from "../../src/stores/sqlite/driver.ts";
 import { query } from "../../src/stores/sqlite/statement.ts";
 import type { InternalStore } from "../../src/stores/store.ts";
 import { internalOf, type Store } from "../../src/stores/store.ts";
@@ -54,9 +54,8 @@ async function postgres() {
 async function sqlite() {
   const location = newFile();
   copyFileSync(fixture("sqlite.db"), location);
-  const Driver = await defaultDriver();
   async function run(sql: string) {
-    const connection = new Driver(location);
+    const connection = new DatabaseSync(location);
     try {
       connection.exec("pragma synchronous = off; pragma cache_size = -200000");
       return query(connection, sql);

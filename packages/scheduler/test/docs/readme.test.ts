@@ -3,14 +3,13 @@ import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { examplesOf, recipesOf, temporaryFolder, typeErrors } from "../support/examples.ts";
 
-/** Node.js 20 has no built-in SQLite, and this package has the same API. */
 const examples = [
   ...examplesOf("packages/scheduler/README.md"),
   ...examplesOf("docs/library/observability.md"),
   ...examplesOf("docs/library/testing.md"),
   ...examplesOf("docs/library/production.md"),
   String(recipesOf("docs/library/transactions.md").SQLite),
-].map((code) => code.replaceAll('"node:sqlite"', '"@photostructure/sqlite"'));
+];
 /** What needs PostgreSQL runs in the system tests. */
 const alone = examples.filter((code) => !code.includes("@mesh/scheduler/postgres"));
 

@@ -1,4 +1,4 @@
-import { DatabaseSync } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { expect, it } from "vitest";
 import { createScheduler } from "../../src/index.ts";
 import { byteBoundContract } from "../contracts/byte-bounds.ts";

@@ -1,7 +1,7 @@
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { DatabaseSync } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { describe, onTestFinished } from "vitest";
 import { jobViewContract } from "../contracts/job-view.ts";
 import { releasedErrorsContract } from "../contracts/released-errors.ts";

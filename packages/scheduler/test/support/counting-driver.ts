@@ -1,4 +1,4 @@
-import { DatabaseSync } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import type { SqliteDatabase } from "../../src/sqlite.ts";
 
 /** A driver that counts the statements that it runs, and the rows that they return. */

@@ -1,4 +1,4 @@
-import { DatabaseSync } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import type { SqliteDatabase } from "../../src/sqlite.ts";
 import { bytesIn, type MakeMeteredStore } from "../contracts/byte-bounds.ts";
 import { sqliteStore } from "./internal-stores.ts";

@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
-import { DatabaseSync } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { onTestFinished, vi } from "vitest";
 import { createScheduler } from "../../src/index.ts";
 import { realTimers } from "../../src/model/real-timers.ts";
@@ -58,7 +58,7 @@ export function inOtherProcess(
   file: string,
   sql = "select id from mesh_jobs order by id",
 ): unknown {
-  const program = `const own = new (require("@photostructure/sqlite").DatabaseSync)(process.argv[1]);
+  const program = `const own = new (require("node:sqlite").DatabaseSync)(process.argv[1]);
     const rows = own.prepare(process.argv[2]).all();
     console.log(JSON.stringify(rows.map((row) => Object.values(row)[0])));
     own.close();`;

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { DatabaseSync } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import type { StoreUnderTest } from "../contracts/jobs.ts";
 import { memoryStore, sqliteStore } from "./internal-stores.ts";
 

@@ -12,9 +12,8 @@ import { watchChanges } from "./changes.ts";
 import { untilFree } from "./commits.ts";
 import { SQLITE_DIALECT } from "./dialect.ts";
 import {
+  builtInDriver,
   checkedDriver,
-  defaultDriver,
-  defaultDriverSync,
   isSameCopy,
   type SqliteDriver,
   withScratch,
@@ -150,8 +149,8 @@ function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMod
   let path: string | undefined;
   let chosen: SqliteDriver | undefined;
   let migrated: OpenFile | undefined;
-  const knownDriver = (path: string): SqliteDriver | undefined =>
-    given ? checkedDriver(given) : openFiles().get(path)?.driver;
+  const driverFor = (path: string): SqliteDriver =>
+    given ? checkedDriver(given) : (openFiles().get(path)?.driver ?? builtInDriver());
   const opened = (): OpenFile => {
     if (file !== undefined) return file;
     throw new StoreError("notOpen", `${name} is not open`, "start the scheduler");
@@ -215,7 +214,7 @@ function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMod
     /** Returns a caller's connection, or throws if it is not safe to write to the store with it. */
     checked(own: SqliteDatabase): SqliteDatabase {
       path ??= pathOf(name);
-      chosen ??= knownDriver(path) ?? defaultDriverSync();
+      chosen ??= driverFor(path);
       if (!accepted.has(own)) checkConnection(own, chosen, path);
       accepted.add(own);
       file?.verify();
@@ -224,8 +223,7 @@ function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMod
     async open(): Promise<void> {
       const target = pathOf(name);
       path = target;
-      const found = chosen ?? knownDriver(target) ?? (await defaultDriver());
-      chosen ??= found;
+      chosen ??= driverFor(target);
       const driver = chosen;
       const isMissing = !target.startsWith("file:") && !existsSync(target);
       if (isMissing && !mode.mayMigrate) throw notMigrated(name, "does not exist");

@@ -2,7 +2,7 @@
 
 import { statfsSync } from "node:fs";
 import { dirname } from "node:path";
-import { hasWalResetBug, type SqliteDriver, withScratch } from "./driver.ts";
+import { type SqliteDriver, withScratch } from "./driver.ts";
 import { query } from "./statement.ts";
 
 export interface SharingHazard {
@@ -12,6 +12,8 @@ export interface SharingHazard {
 
 /** Linux's numbers for the file systems NFS, SMB, CIFS and SMB2. */
 const NETWORK_TYPES = [0x6969, 0x517b, 0xff534d42, 0xfe534d42];
+/** The first patch release without the WAL-reset bug, by minor version, up to 3.51. */
+const FIXED_PATCH: Readonly<Record<number, number>> = { 44: 6, 50: 7, 51: 3 };
 
 /** Why this process must not share the database at `path`, or undefined if it may. */
 export function sharingHazard(driver: SqliteDriver, path: string): SharingHazard | undefined {
@@ -25,8 +27,8 @@ export function hazardOf(version: string, fileSystem: number): SharingHazard | u
     return {
       reason: `SQLite ${version} has the WAL-reset bug, which can corrupt a shared database`,
       help:
-        "give every process SQLite 3.51.3 or later: use Node.js 22.22.3 or 24.15, " +
-        "or pass better-sqlite3 12.8 or @photostructure/sqlite as the store's driver",
+        "give every process SQLite 3.51.3 or later: upgrade the runtime or the store's driver, " +
+        "or the system's SQLite if they are built against it",
     };
   }
   if (!NETWORK_TYPES.includes(fileSystem)) return undefined;
@@ -34,6 +36,15 @@ export function hazardOf(version: string, fileSystem: number): SharingHazard | u
     reason: "machines cannot share a write-ahead log on a network file system",
     help: "move the file to a local disk, or use PostgreSQL",
   };
+}
+
+/**
+ * Whether this version of SQLite can corrupt a database if one process starts a checkpoint while
+ * another resets the write-ahead log: https://sqlite.org/wal.html#walresetbug
+ */
+export function hasWalResetBug(version: string): boolean {
+  const [major, minor = 0, patch = 0] = version.split(".").map(Number);
+  return major === 3 && minor <= 51 && patch < (FIXED_PATCH[minor] ?? Infinity);
 }
 
 function fileSystemOf(path: string): number {

@@ -107,8 +107,7 @@ export function isInTransaction(own: SqliteDatabase): boolean {
   const { isTransaction, inTransaction } = own as unknown as Record<string, unknown>;
   const reported = isTransaction ?? inTransaction;
   if (typeof reported === "boolean") return reported;
-  // Wrappers, and `node:sqlite` before Node.js 22.16, have neither flag. `begin` fails in an open
-  // transaction.
+  // A wrapper may have neither flag. `begin` fails in an open transaction.
   try {
     execEach(own, ["begin", "commit"]);
     return false;

@@ -1,4 +1,4 @@
-import { DatabaseSync } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler } from "../../../src/index.ts";
 import { sqliteStore } from "../../../src/sqlite.ts";

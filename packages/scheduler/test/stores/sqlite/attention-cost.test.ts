@@ -1,4 +1,4 @@
-import { DatabaseSync } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import type { SqliteDriver } from "../../../src/sqlite.ts";
 import { attentionByGroupContract, attentionCostContract } from "../../contracts/attention-cost.ts";
 import { sqliteStore } from "../../support/internal-stores.ts";

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { DatabaseSync } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { afterAll, expect, it, onTestFinished } from "vitest";
 import { createScheduler, isStoreError } from "../../../src/index.ts";
 import { fixture } from "../../contracts/released-store.ts";
@@ -38,7 +38,7 @@ const tablesOf = (file: string): unknown[] => {
 
 it("the file is refused while an earlier release has it, until that is dead", async () => {
   const file = newFile();
-  const hold = `const guard = new (require("@photostructure/sqlite").DatabaseSync)(process.argv[1]);
+  const hold = `const guard = new (require("node:sqlite").DatabaseSync)(process.argv[1]);
     guard.exec("pragma locking_mode = exclusive; begin exclusive");
     console.log("locked");
     setTimeout(() => {}, 20_000);`;

@@ -1,4 +1,4 @@
-import { DatabaseSync } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { foreignGroupsContract } from "../../contracts/foreign-groups.ts";
 import { sqliteStore } from "../../support/internal-stores.ts";
 

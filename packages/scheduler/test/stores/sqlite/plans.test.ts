@@ -1,4 +1,4 @@
-import { DatabaseSync } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { expect, it } from "vitest";
 import { migrationSql } from "../../../src/sqlite.ts";
 import { claimStatements } from "../../../src/stores/sql/claim-statements.ts";

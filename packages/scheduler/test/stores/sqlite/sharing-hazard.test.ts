@@ -1,6 +1,5 @@
 import { expect, it } from "vitest";
-import { hasWalResetBug } from "../../../src/stores/sqlite/driver.ts";
-import { hazardOf } from "../../../src/stores/sqlite/sharing.ts";
+import { hasWalResetBug, hazardOf } from "../../../src/stores/sqlite/sharing.ts";
 
 it.each(["3.7.0", "3.44.5", "3.45.0", "3.49.9", "3.50.6", "3.51.0", "3.51.2"])(
   "SQLite %s has the WAL-reset bug",

@@ -1,5 +1,5 @@
 import { copyFileSync } from "node:fs";
-import { DatabaseSync } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { lockSqlite, migrationSql } from "../../../src/sqlite.ts";
 import { fixture } from "../../contracts/released-store.ts";

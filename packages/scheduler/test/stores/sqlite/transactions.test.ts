@@ -1,4 +1,4 @@
-import { DatabaseSync } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { createScheduler, defineWork, type Scheduler } from "../../../src/index.ts";
 import type { SqliteDatabase } from "../../../src/sqlite.ts";
@@ -42,7 +42,7 @@ const CALLS = Object.entries({ ...PLAIN, ...OTHERS });
 const ENDED = { code: "invalidTransaction", message: expect.stringMatching(/begin immediate/) };
 
 /** Drivers report an open transaction under different names, or not at all. */
-const SHAPES: Record<string, (own: InstanceType<typeof DatabaseSync>) => SqliteDatabase> = {
+const SHAPES: Record<string, (own: DatabaseSync) => SqliteDatabase> = {
   isTransaction: (own) => own,
   inTransaction: (own) =>
     Object.defineProperty(bare(own), "inTransaction", { get: () => own.isTransaction }),
