@@ -196,7 +196,7 @@ module.exports = {
       name: "steps-have-one-entry",
       severity: "error",
       from: { path: "^packages/scheduler/src/", pathNot: "/handlers/steps/" },
-      to: { path: "/handlers/steps/", pathNot: "/steps/calls\\.ts$" },
+      to: { path: "/handlers/steps/", pathNot: "/steps/steps\\.ts$" },
     },
     {
       name: "no-package-imports-an-app",

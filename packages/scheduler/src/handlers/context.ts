@@ -23,7 +23,7 @@ import { leaseLost, SNOOZE } from "./execution/errors.ts";
 import { type Execution, type Reporter, type Steps, signalOf } from "./execution/execution.ts";
 import { duringFailover } from "./execution/outage.ts";
 import { createReporter } from "./execution/progress.ts";
-import { createSteps } from "./steps/calls.ts";
+import { createSteps } from "./steps/steps.ts";
 
 const EXECUTION = Symbol("execution");
 type WithExecution = { readonly [EXECUTION]: Execution };

@@ -9,7 +9,7 @@ import { SNOOZE } from "./execution/errors.ts";
 import { type Execution, type Steps, snoozeOf } from "./execution/execution.ts";
 import { type RateLimit, rateLimitOf } from "./execution/rate-limit.ts";
 import { retryAfterMsOf } from "./execution/retry-after.ts";
-import { NOT_WATCHED, nextTurn } from "./steps/calls.ts";
+import { NOT_WATCHED, nextIteration } from "./steps/steps.ts";
 
 export const NOT_COMMITTED =
   "the handler called complete, but that call failed or its transaction was not committed";
@@ -28,7 +28,7 @@ export function endHandler(execution: Execution, ending: AttemptEnding): void {
   } else if (clock.isStale()) {
     void Promise.allSettled([clock.refresh()]).then(() => closeAndReport(execution, ending));
   } else if (execution.steps?.isSuspended()) {
-    void nextTurn().then(() => closeAndReport(execution, ending));
+    void nextIteration().then(() => closeAndReport(execution, ending));
   } else closeAndReport(execution, ending);
 }
 

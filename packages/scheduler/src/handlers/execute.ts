@@ -11,7 +11,7 @@ import { endHandler, failureOf } from "./ending.ts";
 import { encodeResult, parseResult } from "./execution/contracts.ts";
 import { SNOOZE } from "./execution/errors.ts";
 import type { Execution } from "./execution/execution.ts";
-import { watcherOf } from "./steps/calls.ts";
+import { watcherOf } from "./steps/steps.ts";
 
 const SUCCESS = { status: "stopped", exitCode: 0 } as const;
 
@@ -22,8 +22,8 @@ export function execute(handler: Handler, execution: Execution): void {
   const context = contextOf(execution);
   const own = ownFunctions.get(handler);
   execution.watcher = watcherOf(own ?? handler, record);
-  const call = (): unknown => (handler as Handler<unknown>)(context);
-  const run = own ? call : () => enterHandler(context, call);
+  const invoke = (): unknown => (handler as Handler<unknown>)(context);
+  const run = own ? invoke : () => enterHandler(context, invoke);
   const traced = around && (() => around(context, record, () => asMeshHandler(run), execution));
   // The handler runs outside the worker's async context. So does a lazy thenable that it returns,
   // such as an ORM query.

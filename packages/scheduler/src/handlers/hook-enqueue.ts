@@ -10,16 +10,17 @@ import { executionOf } from "./context.ts";
 
 type EnqueueCalls = Pick<HandlerContext, "enqueue" | "enqueueMany">;
 
-/** A Job to enqueue, and what identifies it in every run of the hook. */
+/** A Job to enqueue, and what identifies it in every execution of the hook. */
 interface Identified {
   readonly job: EnqueuedJob;
   readonly key: string;
 }
 
 /**
- * The calls for one run of a hook, from the context of the hook's Job. A Job without an `id` is
- * identified by its handler, its namespace and its position among such Jobs. Its input is no part
- * of that, since it may contain the time. Invalid arguments are left for the context to refuse.
+ * The calls for one execution of a hook, from the context of the hook's Job. A Job without an `id`
+ * is identified by its handler, its namespace and its position among such Jobs. Its input is no
+ * part of that, since it may contain the time. Invalid arguments are left for the context to
+ * refuse.
  */
 export function hookEnqueueCalls(context: HandlerContext): EnqueueCalls {
   const counts = new Map<string, number>();

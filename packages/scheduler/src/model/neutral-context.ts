@@ -6,7 +6,7 @@ const STORES_SYMBOL = "context_frame";
 const root = /* @__PURE__ */ emptyResource();
 
 /** Whose code is running, for the promise graph of `handlers/steps`. */
-export const running = { scope: undefined as object | undefined, isUnseen: false };
+export const running = { region: undefined as object | undefined, isUnseen: false };
 
 /** Hides the promises that `run` makes from the promise graph. */
 export function unseen<T>(run: () => T): T {
@@ -19,14 +19,14 @@ export function unseen<T>(run: () => T): T {
   }
 }
 
-/** Calls `run` with this as `running.scope`. */
-export function inScope<T>(scope: object | undefined, run: () => T): T {
-  const outer = running.scope;
-  running.scope = scope;
+/** Calls `run` with this as `running.region`. */
+export function inRegion<T>(region: object | undefined, run: () => T): T {
+  const outer = running.region;
+  running.region = region;
   try {
     return run();
   } finally {
-    running.scope = outer;
+    running.region = outer;
   }
 }
 
@@ -35,7 +35,7 @@ export function inScope<T>(scope: object | undefined, run: () => T): T {
  * `enterWith` in one call does not reach the next.
  */
 export function inNeutralContext<T>(run: () => T): T {
-  return inScope(undefined, () => root.runInAsyncScope(() => newResource().runInAsyncScope(run)));
+  return inRegion(undefined, () => root.runInAsyncScope(() => newResource().runInAsyncScope(run)));
 }
 
 /**

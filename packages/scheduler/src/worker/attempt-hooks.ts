@@ -83,9 +83,9 @@ function guarded(
   { emit, store }: Runtime,
   record: JobRecord,
   hook: string,
-  call: () => Promise<void>,
+  body: () => Promise<void>,
 ): Promise<void> {
-  return inNeutralContext(call).catch((error: unknown) => {
+  return inNeutralContext(body).catch((error: unknown) => {
     const cause = summarizeError(messageOf(error));
     const message = `${hook} of ${record.work} failed for ${record.id}: ${cause}`;
     emit(jobEvent("job.problem", record, { at: store.now(), message }));

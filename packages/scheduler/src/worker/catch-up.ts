@@ -8,8 +8,8 @@ import type { ActiveExecution, WorkerState } from "./state.ts";
 // claim instead, so which Jobs of a tree start, and in what order, does not depend on timing.
 
 /**
- * Whether the attempt keeps its slot until `catchUp` has run. With prefetch, a child that succeeds
- * does not, because that would cost a list of short children several statements for each.
+ * Whether the execution keeps its slot until `catchUp` has run. With prefetch, a child that
+ * succeeds does not, because that would cost a list of short children several statements for each.
  */
 export function needsCatchUp(
   { concurrency, prefetch, isStopped }: WorkerState,
@@ -22,7 +22,7 @@ export function needsCatchUp(
   return hasWaited || snooze?.waits !== undefined || (isChild(record) && status !== "stopped");
 }
 
-/** Wakes parents and cancels orphans, and then lets every queue with a due Job have its turn. */
+/** Wakes parents and cancels orphans, and then wakes every queue that has a due Job. */
 export async function catchUp(worker: WorkerState): Promise<void> {
   const { runtime } = worker;
   // A parent that has been woken goes before the prefetched Jobs.

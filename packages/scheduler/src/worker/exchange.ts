@@ -157,8 +157,8 @@ function hasRoomBeside(worker: WorkerState, prefetch: Prefetch, busy: number): b
 }
 
 /**
- * Replaces the worker's queues. Reserved Jobs are released, and each running attempt is counted in
- * the new queue of its handler.
+ * Replaces the worker's queues. Reserved Jobs are released, and each running execution is counted
+ * in the new queue of its handler.
  */
 function changeQueues(
   worker: WorkerState,
@@ -196,7 +196,7 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
     const { rotation } = worker.queues;
     const busy = worker.busy - promised + result.jobs.length;
     const hasRoom = !result.queues.some(leavesJobs) && hasRoomBeside(worker, prefetch, busy);
-    // A worker without room leaves the rotation (the workers that take turns at notifications)
+    // A worker without room leaves the rotation (the workers that share the notifications)
     // before it starts the handlers, because a handler can block the event loop.
     if (!hasRoom && result.jobs.length > 0) {
       const at = runtime.store.now();
@@ -243,11 +243,11 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
     if (result.failure !== undefined) throw result.failure.error;
     noteClaim(worker, late, clock.elapsed());
   };
-  const { workers, inTurn } = siblingsOf(worker);
-  const takesTurns =
+  const { workers, withClaimLock } = siblingsOf(worker);
+  const needsLock =
     workers.size > 1 && asks.some(({ queue }) => queue.report?.hasProcessLimit ?? true);
   try {
-    await (takesTurns ? inTurn(sendAndStart) : sendAndStart());
+    await (needsLock ? withClaimLock(sendAndStart) : sendAndStart());
   } finally {
     freePromised();
     for (const { queue, successors } of asks) {
@@ -308,7 +308,7 @@ async function send(worker: WorkerState, plan: Plan): Promise<ExchangeResult | u
 }
 
 /**
- * Tells each write whether it was stored. An ended attempt frees room under its queue's limit, so
+ * Tells each write whether it was stored. An ended execution frees room under its queue's limit, so
  * that queue becomes due unless this exchange has already claimed for it.
  */
 function settle({ queues }: WorkerState, plan: Plan, stored: readonly boolean[]): void {

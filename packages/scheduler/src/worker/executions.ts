@@ -16,7 +16,7 @@ import { firstSuccess, keepSecondsOf } from "../model/writes.ts";
 import { MAX_TIMER_MS, waitAtMost } from "../runtime/clock.ts";
 import { callOnError, callOnSucceeded, recordAfter } from "./attempt-hooks.ts";
 import { catchUp, needsCatchUp } from "./catch-up.ts";
-import { recordAttempt } from "./pace.ts";
+import { recordExecution } from "./pace.ts";
 import { queueOf } from "./queues.ts";
 import {
   attemptResultOf,
@@ -98,7 +98,7 @@ export function onHandlerEnd(
 }
 
 /**
- * Ends the attempt. The slot and the lease are kept while the `onError` hook runs, so that the
+ * Ends the execution. The slot and the lease are kept while the `onError` hook runs, so that the
  * retry cannot start before the hook returns.
  */
 function finish(worker: WorkerState, execution: ActiveExecution, ending: AttemptEnding): void {
@@ -106,15 +106,15 @@ function finish(worker: WorkerState, execution: ActiveExecution, ending: Attempt
   execution.ending = ending;
   clearTimers(execution);
   execution.endedAt = worker.clock.elapsed();
-  const runMs = execution.endedAt - execution.startedAt;
+  const durationMs = execution.endedAt - execution.startedAt;
   const { name } = queueOf(worker.queues, execution.record);
-  recordAttempt(worker.pace, { queue: name, spec: execution.record.spec }, runMs);
-  worker.runtime.recorder?.ended(execution.record, runMs);
+  recordExecution(worker.pace, { queue: name, spec: execution.record.spec }, durationMs);
+  worker.runtime.recorder?.ended(execution.record, durationMs);
   const hook = execution.isReleased ? undefined : callOnError(worker.runtime, execution, ending);
-  if (hook === undefined) vacateInTurn(worker, execution, ending);
+  if (hook === undefined) vacateWhenReady(worker, execution, ending);
   else
     void awaitHook(worker, execution, ending, hook).then(() =>
-      vacateInTurn(worker, execution, ending),
+      vacateWhenReady(worker, execution, ending),
     );
 }
 
@@ -150,7 +150,7 @@ function awaitHook(
  * Calls `vacate`, but first waits for a running request for successors (Jobs reserved to take over
  * this queue's slots) if the queue has none in hand.
  */
-function vacateInTurn(
+function vacateWhenReady(
   worker: WorkerState,
   execution: ActiveExecution,
   ending: AttemptEnding,
@@ -163,7 +163,7 @@ function vacateInTurn(
 }
 
 /**
- * Frees the slot or starts the queue's next reserved Job in it, and stores the attempt's result.
+ * Frees the slot or starts the queue's next reserved Job in it, and stores the execution's result.
  */
 function vacate(worker: WorkerState, execution: ActiveExecution, ending: AttemptEnding): void {
   const queue = queueOf(worker.queues, execution.record);
@@ -188,7 +188,7 @@ function vacate(worker: WorkerState, execution: ActiveExecution, ending: Attempt
   if (catchesUp) void storeAndCatchUp(worker, execution, ending);
   else if (isFirstSuccess(execution, ending)) storeFirstSuccess(worker, execution, ending);
   else void storeEnding(worker, execution, ending);
-  // The next attempt can start while this ending is stored.
+  // The next execution can start while this ending is stored.
   worker.onFreeSlot();
 }
 
@@ -225,8 +225,9 @@ function storeFirstSuccess(
 }
 
 /**
- * Stores how an attempt ended: with the worker's next batched round trip if possible, and otherwise
- * with separate writes that are retried. `triesExchange` is false if the batch has just failed.
+ * Stores how an execution ended: with the worker's next batched round trip if possible, and
+ * otherwise with separate writes that are retried. `triesExchange` is false if the batch has just
+ * failed.
  */
 async function storeEnding(
   worker: WorkerState,
@@ -240,12 +241,12 @@ async function storeEnding(
   }
   await storeAlone(worker, execution, ending);
   forget(worker, execution);
-  // The attempt counted against the queue's limit until this write, so claim for the queue again.
+  // The execution counted against the queue's limit until this write, so claim for the queue again.
   const queue = queueOf(worker.queues, execution.record);
   if (queue.report?.isLimited) worker.wakeQueue(queue.name);
 }
 
-/** Stores how an attempt ended, and frees its slot once its effects on other Jobs are stored. */
+/** Stores how an execution ended, and frees its slot once its effects on other Jobs are stored. */
 async function storeAndCatchUp(
   worker: WorkerState,
   execution: ActiveExecution,
@@ -268,8 +269,8 @@ async function storeAlone(
 }
 
 function forget(worker: WorkerState, execution: ActiveExecution): void {
-  // Leave the tracing span of a released attempt without a stored result to `abortAll`. It ends the
-  // span at once if the attempt still ran or was interrupted, and otherwise after storing the
+  // Leave the tracing span of a released execution without a stored result to `abortAll`. It ends
+  // the span at once if the execution still ran or was interrupted, and otherwise after storing the
   // result.
   if (!execution.isReleased || execution.stored !== undefined) endSpan(worker, execution);
   followSuccess(worker, execution);
@@ -281,10 +282,10 @@ function forget(worker: WorkerState, execution: ActiveExecution): void {
 }
 
 function followSuccess({ runtime, successHooks }: WorkerState, execution: ActiveExecution): void {
-  const call = execution.isReleased ? undefined : callOnSucceeded(runtime, execution);
-  if (call === undefined) return;
-  successHooks.add(call);
-  void call.then(() => successHooks.delete(call));
+  const hook = execution.isReleased ? undefined : callOnSucceeded(runtime, execution);
+  if (hook === undefined) return;
+  successHooks.add(hook);
+  void hook.then(() => successHooks.delete(hook));
 }
 
 function endSpan({ runtime, clock }: WorkerState, execution: ActiveExecution): void {
@@ -293,11 +294,11 @@ function endSpan({ runtime, clock }: WorkerState, execution: ActiveExecution): v
   try {
     runtime.telemetry?.end?.(execution, () => ({ ...attemptResultOf(execution), agoMs: agoMs() }));
   } catch {
-    // A span processor that throws must not keep the attempt from ending.
+    // A span processor that throws must not keep the execution from ending.
   }
 }
 
-/** Undoes the claim of an interrupted attempt, or else records it as lost. */
+/** Undoes the claim of an interrupted execution, or else records it as lost. */
 async function release(worker: WorkerState, execution: ActiveExecution): Promise<void> {
   if (!(await releaseClaims(worker, [execution])))
     await report(worker, execution, { ...LOST, completion: execution.ending?.completion });
@@ -372,7 +373,7 @@ async function endGrace(
 }
 
 /**
- * Whether a cancelled attempt must not be abandoned, because its schedule has the policy
+ * Whether a cancelled execution must not be abandoned, because its schedule has the policy
  * `Supersede`, which guarantees that the next run starts only after this handler has returned.
  */
 async function mustAwaitEnd(
@@ -433,13 +434,13 @@ export function isSameAttempt(
   );
 }
 
-/** Resolves when every attempt has ended and is stored. */
+/** Resolves when every execution has ended and is stored. */
 export function allStored({ running, idleListeners }: WorkerState): Promise<void> {
   return new Promise((resolve) => (running.size === 0 ? resolve() : idleListeners.push(resolve)));
 }
 
 /**
- * Resolves when every attempt has ended and is stored, and all `onSucceeded` hooks have settled.
+ * Resolves when every execution has ended and is stored, and all `onSucceeded` hooks have settled.
  */
 export async function allSettled(worker: WorkerState): Promise<void> {
   await allStored(worker);

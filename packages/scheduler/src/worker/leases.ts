@@ -62,7 +62,7 @@ function detectBlocking(worker: WorkerState): number {
   return now;
 }
 
-/** Renews the leases, and aborts attempts that were cancelled, timed out or taken over. */
+/** Renews the leases, and aborts executions that were cancelled, timed out or taken over. */
 export async function renewLeases(worker: WorkerState): Promise<Instant | undefined> {
   const { store } = worker.runtime;
   const executions = [...worker.running].filter((execution) => needsRenewal(worker, execution));
@@ -70,8 +70,8 @@ export async function renewLeases(worker: WorkerState): Promise<Instant | undefi
   const leaseMs = currentLeaseMs(worker);
   const dueAt = store.now() + leaseMs;
   const leaseEndsAt = worker.clock.elapsed() + leaseMs;
-  // A retry can start in this worker while the Job's lost attempt still runs. Only the later
-  // attempt holds the lease.
+  // A retry can start in this worker while the Job's lost execution still runs. Only the later
+  // execution holds the lease.
   const latest = new Map(executions.map((execution) => [keyText(execution.record), execution]));
   const records = Array.from(latest.values(), ({ record }) => record);
   const keys = await store.keepJobs(records, leaseMs);
@@ -104,7 +104,7 @@ export async function renewLeases(worker: WorkerState): Promise<Instant | undefi
       continue;
     }
     const task = currentTask(state);
-    // The attempt's result is already stored; the response to that write has not arrived yet.
+    // The execution's result is already stored; the response to that write has not arrived yet.
     if (isTerminalTask(task.actualStatus)) continue;
     execution.record = record;
     if (task.desiredStatus === "running") continue;
@@ -123,7 +123,7 @@ const isSameClaim = (stored: JobRecord, known: JobRecord): boolean =>
     (stored.worker === known.worker && stored.claimedAt === known.claimedAt));
 
 /**
- * Whether this attempt has marked its Job as succeeded with `complete`. If so, its lease is made
+ * Whether this execution has marked its Job as succeeded with `complete`. If so, its lease is made
  * endless here, so that the handler can run on without being aborted.
  */
 function hasCompletedItself(execution: ActiveExecution, stored: JobRecord): boolean {
@@ -139,7 +139,7 @@ function hasCompletedItself(execution: ActiveExecution, stored: JobRecord): bool
 }
 
 /**
- * Whether to renew the attempt's lease. An ended attempt is skipped while its lease is fresh,
+ * Whether to renew the execution's lease. An ended execution is skipped while its lease is fresh,
  * because its result is normally stored long before the lease expires.
  */
 function needsRenewal(worker: WorkerState, execution: ActiveExecution): boolean {
@@ -157,7 +157,7 @@ export function followsOutage({ outageAt, leaseMs, clock }: WorkerState): boolea
 /** How often `abortExpired` is called. */
 export const CHECKS_PER_LEASE = 20;
 
-/** Aborts attempts whose lease ends before the next call: another process may then claim them. */
+/** Aborts executions whose lease ends before the next call: another process may then claim them. */
 export function abortExpired(worker: WorkerState): void {
   const nextCheckAt = detectBlocking(worker) + worker.leaseMs / CHECKS_PER_LEASE;
   for (const execution of worker.running) {
@@ -179,7 +179,7 @@ export function reclaimer(worker: WorkerState): () => Promise<Instant | undefine
     const followsFailure = hasFailed;
     const startedAt = worker.clock.elapsed();
     hasFailed = true;
-    // Renew first, so that a process that was suspended does not reclaim its own attempts.
+    // Renew first, so that a process that was suspended does not reclaim its own executions.
     await renewLeases(worker);
     const records = await store.lapsedJobs(works, RECLAIMED_JOBS, { ofAllHandlers: true });
     hasFailed = false;

@@ -1,6 +1,6 @@
 /**
- * A queue is short (quick enough to prefetch) if its attempts take less than this many round trips
- * to the store on average. `MIN_SHORT_MS` and `MAX_SHORT_MS` bound that time.
+ * A queue is short (quick enough to prefetch) if its executions take less than this many round
+ * trips to the store on average. `MIN_SHORT_MS` and `MAX_SHORT_MS` bound that time.
  */
 const SHORT_ROUND_TRIPS = 10;
 const MIN_SHORT_MS = 50;
@@ -14,7 +14,7 @@ const MIN_HORIZON_MS = 5;
 const MAX_HORIZON_MS = 250;
 /** A prefetched Job that waits this much longer than expected is released for other workers. */
 const HOLD_MS = 100;
-/** Attempts in a row that must have been short before anything is prefetched. */
+/** Executions in a row that must have been short before anything is prefetched. */
 const MIN_STREAK = 20;
 /**
  * The default limit of prefetched Jobs, unless the worker has more slots than this. If the worker
@@ -25,13 +25,13 @@ export const MAX_PREFETCH = 1_000;
 /** Bounds the memory of prefetched inputs. */
 export const MAX_PREFETCH_BYTES = 4_000_000;
 
-/** How fast a worker has recently finished its attempts and exchanges, as moving averages. */
+/** How fast a worker has recently finished its executions and exchanges, as moving averages. */
 export interface Pace {
   readonly queues: Map<string, { meanMs: number }>;
-  /** The mean duration of attempts in short queues, whose Jobs are quick enough to prefetch. */
+  /** The mean duration of executions in short queues, whose Jobs are quick enough to prefetch. */
   meanMs: number;
   meanCharacters: number;
-  /** The number of short attempts since prefetched Jobs last had to be released. */
+  /** The number of short executions since prefetched Jobs last had to be released. */
   streak: number;
   exchangeMs: number;
   /** The duration of the fastest recent exchange, as an estimate of the network latency. */
@@ -47,8 +47,8 @@ export const newPace = (): Pace => ({
   roundTripMs: 0,
 });
 
-/** Updates the moving averages with an attempt that held its slot for `durationMs`. */
-export function recordAttempt(
+/** Updates the moving averages with an execution that held its slot for `durationMs`. */
+export function recordExecution(
   pace: Pace,
   { queue, spec }: { readonly queue: string; readonly spec: string },
   durationMs: number,
@@ -69,7 +69,7 @@ export function recordExchange(pace: Pace, durationMs: number): void {
   pace.roundTripMs = Math.min(durationMs, pace.roundTripMs + 1);
 }
 
-/** Whether the queue's attempts are quick enough to prefetch. False until one has finished. */
+/** Whether the queue's executions are quick enough to prefetch. False until one has finished. */
 export function isShort(pace: Pace, queue: string): boolean {
   return (pace.queues.get(queue)?.meanMs ?? Infinity) < shortMs(pace);
 }
@@ -92,8 +92,8 @@ export function prefetchLimit(options: {
 }
 
 /**
- * How many Jobs to prefetch for this many slots. The count grows only with the short attempts that
- * have finished, so it at most doubles from claim to claim.
+ * How many Jobs to prefetch for this many slots. The count grows only with the short executions
+ * that have finished, so it at most doubles from claim to claim.
  */
 export function prefetchCount(pace: Pace, slots: number, limit: number): number {
   const { meanMs, meanCharacters, streak } = pace;

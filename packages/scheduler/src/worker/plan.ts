@@ -49,13 +49,13 @@ export interface Situation {
   readonly inFlight: readonly Plan[];
   readonly maxInFlight: number;
   readonly queues: ReadonlyMap<string, QueueView>;
-  /** The queues that may be asked now, in the order of their turns. */
+  /** The queues that may be asked now, in round-robin order. */
   readonly due: readonly QueueView[];
   readonly pace: Readonly<Pace>;
   readonly concurrency: number;
   readonly prefetch: boolean | number;
   readonly busy: number;
-  /** Attempts that run, or whose results are not stored yet. */
+  /** Executions that run, or whose results are not stored yet. */
   readonly running: number;
   readonly hasTooManyUnstored: boolean;
   /** The values of the methods of `Prefetch` with these names. */
@@ -148,12 +148,12 @@ function planClaim(situation: Situation): Omit<Decision, "writeCount"> {
     : open.filter((queue) => !isPrefetched(queue) && queue.reserved === 0);
   // A queue with a global limit waits for a slot only if several reports have shown room, because
   // other processes usually fill that room first.
-  const waiting = leasing.filter((queue) => !isProbed(queue) || hasLastingBacklog(queue));
-  const contenders = waiting.filter(({ fullClaims }) => free === 0 || fullClaims > 0);
+  const needSlots = leasing.filter((queue) => !isProbed(queue) || hasLastingBacklog(queue));
+  const contenders = needSlots.filter(({ fullClaims }) => free === 0 || fullClaims > 0);
 
   const { asks, released, room } = planLeases(situation, supply, { leasing, contenders });
   const slots = asks.some(({ mayLease }) => mayLease) ? free : 0;
-  const withheld = Number(slots === 0 && !waiting.every(hasLastingBacklog));
+  const withheld = Number(slots === 0 && !needSlots.every(hasLastingBacklog));
   const prefetched = open.filter(isPrefetched);
   const reservations = planReservations(situation, supply, { prefetched, slots, room });
   const claim = {
@@ -179,8 +179,8 @@ function supplyOf(situation: Situation): Supply {
 }
 
 /**
- * How many slots a new claim may fill. Without prefetch, an ended attempt keeps its slot until the
- * exchange that stores its result.
+ * How many slots a new claim may fill. Without prefetch, an ended execution keeps its slot until
+ * the exchange that stores its result.
  */
 function freeSlots(situation: Situation): number {
   const { concurrency, busy, running, pending, inFlight } = situation;

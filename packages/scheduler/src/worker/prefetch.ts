@@ -24,7 +24,7 @@ import { releaseSuccessors } from "./successors.ts";
 // and finish under their reservation, with one write for the whole attempt.
 //
 // The store cannot tell which reserved Jobs have started, so a reservation lasts a whole lease. A
-// shorter one would repeat an attempt that only blocks the event loop. The number of reservations
+// shorter one would repeat an execution that only blocks the event loop. The number of reservations
 // is bounded instead, and with it the Jobs that wait for a blocked or dead worker.
 
 /** A prefetched Job starts without a write. After this long, it is stored as running. */
@@ -59,8 +59,8 @@ export interface Prefetch {
   target(): number;
   add(jobs: readonly ReservedJob[]): void;
   /**
-   * Starts a timer that releases reserved Jobs that wait too long, and has long attempts stored as
-   * running.
+   * Starts a timer that releases reserved Jobs that wait too long, and has long executions stored
+   * as running.
    */
   watch(): void;
   /** Starts Jobs in the free slots. */
@@ -202,7 +202,7 @@ export function createPrefetch(worker: WorkerState): Prefetch {
 
 /** Stores reserved Jobs as running, and then starts them. Each holds a slot during the write. */
 async function recordAndStart(worker: WorkerState, reserved: readonly JobRecord[]): Promise<void> {
-  // The write counts towards the attempt's duration, from which the prefetch size is derived.
+  // The write counts towards the execution's duration, from which the prefetch size is derived.
   const since = worker.clock.elapsed();
   const { pauseMark } = worker;
   let kept = reserved.length;
@@ -232,8 +232,8 @@ async function recordAndStart(worker: WorkerState, reserved: readonly JobRecord[
 }
 
 /**
- * Counts the attempts that have run much longer than the average. `running` is in start order, so
- * the loop stops at the first recent attempt.
+ * Counts the executions that have run much longer than the average. `running` is in start order, so
+ * the loop stops at the first recent execution.
  */
 function countLongRunning({ running, clock, pace }: WorkerState): number {
   const before = clock.elapsed() - RECORD_MS - pace.meanMs;

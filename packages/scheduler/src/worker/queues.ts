@@ -6,12 +6,13 @@ import type { QueueReport, QueueState, ReservedJob, ServedQueue } from "../store
 import { EVERY_WORKER } from "../stores/notifications.ts";
 
 // An exchange asks only for the queues that may have a Job to start. A queue becomes due by a
-// notification in this worker's turn, by the end of one of its attempts, or at the time that its
-// last report gave. A poll covers lost notifications, and slots that another process has freed.
+// notification that the rotation assigns to this worker, by the end of one of its executions, or at
+// the time that its last report gave. A poll covers lost notifications, and slots that another
+// process has freed.
 
 /** What a worker knows about one queue. Its times are on the monotonic clock. */
 export interface Queue extends ServedQueue {
-  /** The number of this queue's attempts that occupy a slot. */
+  /** The number of this queue's executions that occupy a slot. */
   running: number;
   /** The number of this queue's prefetched Jobs that have not started. */
   reserved: number;
@@ -36,16 +37,16 @@ export interface Queue extends ServedQueue {
 
 /**
  * The Jobs that are reserved for a queue with a global limit. Each can start only in the slot of an
- * ended attempt of that queue, so the limit holds.
+ * ended execution of that queue, so the limit holds.
  */
 export interface Successors {
   readonly jobs: { readonly job: ReservedJob; readonly startBy: number }[];
   /**
-   * Set while more successors are being fetched: callbacks of the ended attempts that keep their
+   * Set while more successors are being fetched: callbacks of the ended executions that keep their
    * slots until the response arrives.
    */
   awaiting: (() => void)[] | undefined;
-  /** How many slots the queue had when its last attempt ended. */
+  /** How many slots the queue had when its last execution ended. */
   slots: number;
   restsUntil: number;
 }
@@ -67,8 +68,8 @@ export interface Outcome {
 }
 
 /**
- * The poll interval for a queue in each state, if workers do not take turns at polling. Polls are
- * needed because the end of an attempt in another process sends no notification.
+ * The poll interval for a queue in each state, if workers do not poll in rotation. Polls are
+ * needed because the end of an execution in another process sends no notification.
  */
 const POLL_MS: Partial<Record<QueueState, number>> = { waiting: 250, full: 250, paused: 2_000 };
 const IDLE_POLL_MS = 10_000;
@@ -129,7 +130,7 @@ function newQueue({ name, works }: ServedQueue): Queue {
   };
 }
 
-/** The queues that an exchange may ask for now, in the order of their turns. */
+/** The queues that an exchange may ask for now, in round-robin order. */
 export function dueQueues({ all }: Queues, now: number): readonly Queue[] {
   const due: Queue[] = [];
   for (const queue of all.values()) {
@@ -140,7 +141,7 @@ export function dueQueues({ all }: Queues, now: number): readonly Queue[] {
   return due;
 }
 
-/** Whether Jobs may be waiting that this worker cannot take now. */
+/** Whether Jobs may be queued that this worker cannot take now. */
 export function isBehind(
   { all }: Queues,
   { hasRoom, now }: { readonly hasRoom: boolean; readonly now: number },
@@ -180,7 +181,7 @@ export const hasLockedJobs = ({ all }: Queues): boolean =>
 
 /**
  * Makes queues due after a notification about Jobs of `works`, or of any handler if that is
- * undefined. `ticket` selects the worker whose turn it is to claim.
+ * undefined. `ticket` selects the worker of the rotation that claims.
  */
 export function notify(queues: Queues, works?: readonly string[], ticket?: number): void {
   const { all, clock, rotation } = queues;
@@ -194,7 +195,7 @@ export function notify(queues: Queues, works?: readonly string[], ticket?: numbe
     queue.works === undefined &&
     (queue.report?.state === "paused" || (queue.report?.state === "full" && queue.running > 0));
   const named = works?.flatMap((name) => findQueue(queues, name) ?? []) ?? [...all.values()];
-  // Out of turn, still claim for queues with a per-process limit: the worker whose turn it is may
+  // If another worker is selected, still claim for queues with a per-process limit: that one may
   // have reached that limit.
   const woken =
     isForAll || rotation.hasTurn(ticket)
@@ -230,10 +231,10 @@ export function beginClaim(asked: readonly Queue[]): void {
 }
 
 /** Keeps the reports of an exchange, and moves the queues that it served to the back. */
-function endTurns({ all }: Queues, outcomes: readonly Outcome[]): void {
+function rotateQueues({ all }: Queues, outcomes: readonly Outcome[]): void {
   // Sort by Jobs received, so that the queue that got the most is served last next time.
-  const inTurn = [...outcomes].sort((a, b) => a.count - b.count);
-  for (const { report, count } of inTurn) {
+  const byCount = [...outcomes].sort((a, b) => a.count - b.count);
+  for (const { report, count } of byCount) {
     const queue = all.get(report.name) as Queue;
     // Keep the old report of a queue that the claim skipped, unless its prefetch mode has changed.
     const isUnread = report.state === "skipped" && report.prefetch === queue.report?.prefetch;
@@ -246,7 +247,7 @@ function endTurns({ all }: Queues, outcomes: readonly Outcome[]): void {
 export const reportsOf = ({ ofHandler }: Queues): Map<string, QueueReport | undefined> =>
   new Map(Array.from(ofHandler, ([work, { report }]) => [work, report]));
 
-/** Ends the turns of an exchange, and decides when to claim for each of its queues again. */
+/** Ends the claim of an exchange, and decides when to claim for each of its queues again. */
 export function endClaim(
   queues: Queues,
   outcomes: readonly Outcome[],
@@ -254,7 +255,7 @@ export function endClaim(
 ): void {
   const { all, clock, rotation } = queues;
   const now = clock.elapsed();
-  endTurns(queues, outcomes);
+  rotateQueues(queues, outcomes);
   const inState = new Map<QueueState | undefined, number>();
   for (const { report } of all.values()) {
     inState.set(report?.state, (inState.get(report?.state) ?? 0) + 1);

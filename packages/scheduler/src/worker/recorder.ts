@@ -49,9 +49,9 @@ export function createRecorder(store: InternalStore): Recorder {
   const startOf = ({ claimedAt }: JobRecord): Instant => claimedAt ?? store.now();
   return {
     started: (record) => addDuration(tallyAt(record.work, startOf(record)).wait, waitMsOf(record)),
-    ended({ work, claimedAt }, runMs) {
-      const at = claimedAt === undefined ? store.now() : claimedAt + runMs;
-      addDuration(tallyAt(work, at).run, runMs);
+    ended({ work, claimedAt }, durationMs) {
+      const at = claimedAt === undefined ? store.now() : claimedAt + durationMs;
+      addDuration(tallyAt(work, at).run, durationMs);
     },
     count({ type, work, at }) {
       const outcome = OUTCOMES.get(type);
@@ -61,7 +61,7 @@ export function createRecorder(store: InternalStore): Recorder {
       const minutes = [...unstored.values()].flat();
       if (minutes.length === 0) return;
       unstored.clear();
-      const kept = Object.values(RANGES).map((steps) => spanOf(steps, store.now()));
+      const kept = Object.values(RANGES).map((range) => spanOf(range, store.now()));
       try {
         await store.monitor.addRollups(rollupsOf(minutes, kept), merge, kept);
       } catch (error) {

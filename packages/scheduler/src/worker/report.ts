@@ -58,7 +58,7 @@ export function eventSender(runtime: Runtime): WorkerState["send"] {
 }
 
 /**
- * Stores how an attempt ended with the worker's next batched round trip. False if that is not
+ * Stores how an execution ended with the worker's next batched round trip. False if that is not
  * possible or fails: the caller must then use `report`.
  */
 export function reportInExchange(
@@ -85,7 +85,7 @@ export function reportInExchange(
   });
 }
 
-/** Stores how an attempt ended, and retries while the store fails. */
+/** Stores how an execution ended, and retries while the store fails. */
 export async function report(
   worker: WorkerState,
   execution: ActiveExecution,
@@ -95,7 +95,7 @@ export async function report(
   const since = runtime.store.now();
   for (let delayMs = 50; !execution.isReleased; delayMs = Math.min(delayMs * 2, 2_000)) {
     try {
-      // The Job that took over this slot runs under this attempt's lease. Ending the lease before
+      // The Job that took over this slot runs under this execution's lease. Ending the lease before
       // that Job has its own would let the queue exceed its limit.
       if (!isCounted(execution.successor)) await worker.renew();
       if (!isCounted(execution.successor)) {
@@ -128,7 +128,7 @@ export function noteStored(execution: ActiveExecution, sent: Sent | undefined): 
   if (sent?.wasIgnored === false) execution.stored = sent.record;
 }
 
-/** Completes the Job if this attempt succeeded after its lease or reservation was ended. */
+/** Completes the Job if this execution succeeded after its lease or reservation was ended. */
 export async function reportLate(
   worker: WorkerState,
   execution: ActiveExecution,
@@ -225,8 +225,8 @@ export function attemptResultOf({
 }
 
 /**
- * Follows the chain of attempts that took over one slot. Returns false if one of them runs without
- * a stored lease, and so is not yet counted against the queue's limit.
+ * Follows the chain of executions that took over one slot. Returns false if one of them runs
+ * without a stored lease, and so is not yet counted against the queue's limit.
  */
 function isCounted(successor: ActiveExecution | undefined): boolean {
   for (let execution = successor; execution !== undefined; execution = execution.successor) {

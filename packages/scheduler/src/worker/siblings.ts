@@ -10,7 +10,7 @@ import type { WorkerState } from "./state.ts";
 interface Siblings {
   readonly workers: Set<WorkerState>;
   /** Serializes the workers' claims, since two at once could together exceed `perProcess`. */
-  readonly inTurn: InTurn;
+  readonly withClaimLock: InTurn;
   /** The pauses that are being stored. */
   readonly pausing: Set<Scope>;
 }
@@ -21,14 +21,14 @@ const byRuntime = new WeakMap<Runtime, Siblings>();
 export function siblingsOf({ runtime }: WorkerState): Siblings {
   const siblings = byRuntime.get(runtime) ?? {
     workers: new Set(),
-    inTurn: turns(),
+    withClaimLock: turns(),
     pausing: new Set(),
   };
   byRuntime.set(runtime, siblings);
   return siblings;
 }
 
-/** The number of a queue's running attempts that count against its `perProcess` limit. */
+/** The number of a queue's running executions that count against its `perProcess` limit. */
 export function runningInProcess(worker: WorkerState, name: string): number {
   const isShared = worker.queues.all.get(name)?.report?.hasProcessLimit ?? true;
   const counted = isShared ? [...siblingsOf(worker).workers] : [worker];

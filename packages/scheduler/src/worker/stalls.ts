@@ -40,7 +40,7 @@ export function noteClaim(worker: WorkerState, late: number, now: number): void 
 
 /**
  * Returns a periodic task that emits `worker.stalled` once if handlers hold every slot for a long
- * time while Jobs are waiting.
+ * time while Jobs are queued.
  */
 export function stallWatcher(worker: WorkerState): () => Promise<number> {
   const { runtime, leaseMs } = worker;
@@ -55,8 +55,8 @@ export function stallWatcher(worker: WorkerState): () => Promise<number> {
       return at + leaseMs;
     }
     const ids = Array.from(running, ({ record }) => `${record.id} (${record.work})`).slice(0, 5);
-    const waiting = await store.waitingWorks();
-    if (waiting.some(({ work, since }) => works.includes(work) && since <= at)) {
+    const queued = await store.waitingWorks();
+    if (queued.some(({ work, since }) => works.includes(work) && since <= at)) {
       reportedFor = progressAt;
       const message =
         `Jobs are waiting, and every slot has been busy for ${Math.round(stalledMs / 1000)} s: ` +

@@ -28,12 +28,12 @@ export interface WorkerOptions {
   /** How long a handler may take to end after its signal is aborted. */
   readonly graceMs: number;
   /**
-   * The `prefetch` option of `start`. With false, an attempt also keeps its slot until its result
+   * The `prefetch` option of `start`. With false, an execution also keeps its slot until its result
    * is stored.
    */
   readonly prefetch: boolean | number;
   /**
-   * Whether the worker gets the store's notifications, and so can take turns with other workers.
+   * Whether the worker gets the store's notifications, and so can join the rotation of workers.
    */
   readonly isNotified?: boolean;
   /** Whether the worker claims only in `runNext`, and no time passes until the Job starts. */
@@ -48,8 +48,8 @@ export type ClaimedJob = Pick<PendingEvent, "record" | "state">;
 export interface PendingWrite {
   readonly write: JobWrite;
   /**
-   * `end` is the result of an attempt, and `handover` the result of an attempt whose slot the next
-   * reserved Job has already taken.
+   * `end` is the result of an execution, and `handover` the result of an execution whose slot the
+   * next reserved Job has already taken.
    */
   readonly kind: "end" | "handover" | "other";
   /** Called with whether the write was stored: false after a version conflict or an error. */
@@ -132,7 +132,7 @@ export interface WorkerState extends WorkerOptions, Supervisor {
   readonly wakeQueue: (name: string) => void;
   readonly onFreeSlot: () => void;
   readonly onStored: () => void;
-  /** Called once, when no attempt is running or waiting to be stored. */
+  /** Called once, when no execution is running or waiting to be stored. */
   readonly idleListeners: (() => void)[];
   readonly pace: Pace;
   countStarted: number;
@@ -160,7 +160,7 @@ export interface WorkerState extends WorkerOptions, Supervisor {
   withheld: number;
   /** The due queues that wait for a slot. */
   contenders: readonly Queue[];
-  /** Jobs that have started in an ended attempt's slot, and get leases with the next exchange. */
+  /** Jobs that have started in an ended execution's slot, and get leases with the next exchange. */
   readonly startedSuccessors: ActiveExecution[];
   /**
    * True once the first write of this worker's entry in `workers()` has settled. Nothing is claimed
@@ -168,7 +168,7 @@ export interface WorkerState extends WorkerOptions, Supervisor {
    */
   isListed: boolean;
   isStopped: boolean;
-  /** When an attempt last started. */
+  /** When an execution last started. */
   progressAt: number;
   /** Since when claims have found due Jobs without starting one. */
   starvation: { readonly since: number; readonly isLate: boolean; isReported: boolean } | undefined;

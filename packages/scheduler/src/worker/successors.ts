@@ -7,9 +7,9 @@ import type { Queue } from "./queues.ts";
 import { checkStart, hasTooManyUnstored, releaseOf, unrecordedStart } from "./reserved-jobs.ts";
 import type { ActiveExecution, WorkerState } from "./state.ts";
 
-// Under a global limit, a slot would be empty for a round trip after each attempt. So the worker
-// reserves successors, and one starts in the slot of an attempt that has just ended. The limit
-// holds because the lease of that attempt counts until one transaction both ends it and gives the
+// Under a global limit, a slot would be empty for a round trip after each execution. So the worker
+// reserves successors, and one starts in the slot of an execution that has just ended. The limit
+// holds because the lease of that execution counts until one transaction both ends it and gives the
 // successor a lease.
 
 /**
@@ -34,8 +34,8 @@ export function addSuccessors(
 }
 
 /**
- * Whether the next Job may start in this attempt's slot, under its lease. That lease must be
- * certain to count against the queue's limit until the attempt's result is stored.
+ * Whether the next Job may start in this execution's slot, under its lease. That lease must be
+ * certain to count against the queue's limit until the execution's result is stored.
  */
 export function mayHandOver(
   worker: WorkerState,

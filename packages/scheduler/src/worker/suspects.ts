@@ -49,7 +49,9 @@ export async function deferSuspects(
   return claimed.filter((job) => !deferred.has(job));
 }
 
-/** The running attempt that is suspected of a crash, and so keeps other suspects from starting. */
+/**
+ * The running execution that is suspected of a crash, and so keeps other suspects from starting.
+ */
 export function isolatedExecution({ running, clock }: WorkerState): ActiveExecution | undefined {
   return [...running].find(({ isolatedUntil }) => isolatedUntil > clock.elapsed());
 }
@@ -72,7 +74,7 @@ export async function startSuspect(worker: WorkerState, job: ClaimedJob): Promis
     const isAccountable = !runsAlone || isRepeated || isIdle(worker);
     const { record: before } = job;
     const now = runtime.store.now();
-    // Renew the claim, so that the wait for other attempts uses up neither timeout nor lease.
+    // Renew the claim, so that the wait for other executions uses up neither timeout nor lease.
     const dueAt = now + currentLeaseMs(worker);
     const renewed = { ...before, version: before.version + 1, claimedAt: now, dueAt };
     const record = isAccountable ? withStoredTimeout(renewed) : renewed;
@@ -110,7 +112,7 @@ const isIdle = ({ running, busy }: WorkerState): boolean => running.size + busy 
 
 /**
  * Lets the worker drain before a Job runs alone: waits for claims in flight and recently started
- * attempts, for at most a third of a lease. Returns false if the Job was paused meanwhile.
+ * executions, for at most a third of a lease. Returns false if the Job was paused meanwhile.
  */
 async function drainFor(worker: WorkerState, record: JobRecord): Promise<boolean> {
   const { runtime, clock, running, leaseMs } = worker;

@@ -34,7 +34,7 @@ import { transientSet } from "./transient-set.ts";
 
 /** Runs Jobs in this process. */
 export interface Worker {
-  /** Changes the settings that are given. Running attempts finish. */
+  /** Changes the settings that are given. Running executions finish. */
   configure(settings: {
     readonly concurrency?: number | undefined;
     readonly prefetch?: boolean | number | undefined;
@@ -151,10 +151,10 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   const rollups = startFlushing(runtime);
   // Reclaims run one at a time. A reclaim skips locked rows, so `idle` could otherwise miss the
   // Jobs that the background reclaim is writing.
-  const inTurn = turns();
+  const withReclaimLock = turns();
   const reclaim = reclaimer(worker);
   const watchers = [
-    rotation.startUpkeep(() => inTurn(reclaim)),
+    rotation.startUpkeep(() => withReclaimLock(reclaim)),
     rotation.startUpkeep(groupWaker(worker)),
     startLoop(runtime, stallWatcher(worker), clock),
   ];
@@ -200,7 +200,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     },
     listed,
     async idle() {
-      await Promise.all([inTurn(reclaimer(worker)), listed]);
+      await Promise.all([withReclaimLock(reclaimer(worker)), listed]);
       let offerWaits = 0;
       while (!worker.isStopped) {
         await Promise.race([allStored(worker), aborted.then(() => stopped)]);
@@ -326,8 +326,9 @@ function groupWaker(worker: WorkerState): () => Promise<Instant | undefined> {
     for (const { work } of woken) worker.wakeQueue(work);
     const waitMs = Math.max((clock.elapsed() - began) * WAKE_SHARE, MIN_WAKE_INTERVAL_MS);
     notBefore = began + Math.min(waitMs, 60 * MIN_WAKE_INTERVAL_MS);
-    // Keep going until the last page. The next sweep then waits for this worker's turn at upkeep.
-    const waitsForTurn = after === first && worker.queues.rotation.isShared;
-    return waitsForTurn ? undefined : now() + MIN_WAKE_INTERVAL_MS;
+    // Keep going until the last page. The next sweep then waits for the rotation to select this
+    // worker.
+    const waitsForRotation = after === first && worker.queues.rotation.isShared;
+    return waitsForRotation ? undefined : now() + MIN_WAKE_INTERVAL_MS;
   };
 }

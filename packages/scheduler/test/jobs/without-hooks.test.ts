@@ -1,7 +1,7 @@
 // Bun and Deno have no promise hooks.
 
 import { beforeEach, expect, it, vi } from "vitest";
-import { watchers } from "../../src/handlers/steps/calls.ts";
+import { watchers } from "../../src/handlers/steps/steps.ts";
 import type { HandlerContext } from "../../src/index.ts";
 import { createTestScheduler } from "../../src/testing.ts";
 import { waitsContract } from "../contracts/waits.ts";

@@ -1,7 +1,7 @@
 import { onTestFinished, vi } from "vitest";
-import { watchers } from "../../src/handlers/steps/calls.ts";
+import { watchers } from "../../src/handlers/steps/steps.ts";
 import type { HandlerContext } from "../../src/index.ts";
-import { inScope } from "../../src/model/neutral-context.ts";
+import { inRegion } from "../../src/model/neutral-context.ts";
 import { createTestScheduler } from "../../src/testing.ts";
 
 /** A test scheduler whose only handler is `a`. `run` takes one Job to its end. */
@@ -25,7 +25,7 @@ export async function unwatchedSchedulerOf(...[handler, fields]: Parameters<type
 
 /** Makes more promises than any running handler is watched for, unless it has waited. */
 export function useUpAllowance(): void {
-  inScope(undefined, () => {
+  inRegion(undefined, () => {
     for (let count = 0; count < 10_100; count += 1) void Promise.resolve();
   });
 }

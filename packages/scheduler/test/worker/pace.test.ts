@@ -5,8 +5,8 @@ import {
   newPace,
   prefetchCount,
   prefetchLimit,
-  recordAttempt,
   recordExchange,
+  recordExecution,
 } from "../../src/worker/pace.ts";
 
 it.each([
@@ -22,7 +22,7 @@ it.each([
   ({ attempts, ms, characters, expected }) => {
     const pace = newPace();
     const job = { queue: "a", spec: "x".repeat(characters) };
-    for (let i = 0; i < attempts; i += 1) recordAttempt(pace, job, ms);
+    for (let i = 0; i < attempts; i += 1) recordExecution(pace, job, ms);
     expect(prefetchCount(pace, 10, MAX_PREFETCH)).toBe(expected);
   },
 );
@@ -36,8 +36,8 @@ it.each([
   ({ roundTripMs, limitMs }) => {
     const pace = newPace();
     for (let i = 0; i < 100; i += 1) recordExchange(pace, roundTripMs);
-    recordAttempt(pace, { queue: "below", spec: "" }, limitMs - 1);
-    recordAttempt(pace, { queue: "at", spec: "" }, limitMs);
+    recordExecution(pace, { queue: "below", spec: "" }, limitMs - 1);
+    recordExecution(pace, { queue: "at", spec: "" }, limitMs);
     expect(["below", "at", "new"].map((work) => isShort(pace, work))).toEqual([true, false, false]);
   },
 );

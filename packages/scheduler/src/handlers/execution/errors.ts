@@ -12,7 +12,9 @@ export const SNOOZE: unknown = /* @__PURE__ */ Object.assign(new Error("the Job 
 
 const FATAL = /* @__PURE__ */ new WeakSet<object>();
 
-/** Marks a call's error so that it fails the attempt, even if the handler catches it. */
+/**
+ * Marks the error of a step or wait so that it fails the attempt, even if the handler catches it.
+ */
 export function fatal<E extends Error>(error: E): E {
   FATAL.add(error);
   return error;

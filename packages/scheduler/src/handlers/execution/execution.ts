@@ -68,13 +68,13 @@ export interface Supervisor {
 export interface Steps extends Pick<HandlerContext, "children" | "receive"> {
   step(name: string, run: (context: StepContext) => unknown, options?: StepOptions): Promise<never>;
   /**
-   * Whether a wait or a `fatal` error has interrupted the handler. Every further call then throws,
-   * so that a `catch` block cannot run a step.
+   * Whether a wait or a `fatal` error has interrupted the handler. Every further step or wait then
+   * throws, so that a `catch` block cannot run a step.
    */
   isSuspended(): boolean;
   /**
-   * The rejected promise that a call returns while the handler is suspended. If the handler keeps
-   * catching the rejection, its execution is ended.
+   * The rejected promise that a step or wait returns while the handler is suspended. If the handler
+   * keeps catching the rejection, its execution is ended.
    */
   refuse(): Promise<never>;
   /** Whether the handler is suspended, or a step has returned a snooze. */

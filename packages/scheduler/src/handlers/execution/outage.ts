@@ -10,7 +10,7 @@ import { type Execution, signalOf } from "./execution.ts";
 const RETRY_MS = 500;
 
 /**
- * Retries a store call while the store is down and the attempt is not aborted, so that an outage
+ * Retries a store call while the store is down and the execution is not aborted, so that an outage
  * does not make a finished step run again.
  */
 export async function duringOutage<T>(execution: Execution, call: () => Promise<T>): Promise<T> {

@@ -1,8 +1,8 @@
 // Queries on a handler's promise graph, which tell what the handler is awaiting. The terms are
 // defined in `promise-graph.ts`.
 
-import type { Call } from "./call.ts";
-import type { Graph, Node, Scope } from "./promise-graph.ts";
+import type { Operation } from "./operation.ts";
+import type { Graph, Node, Region } from "./promise-graph.ts";
 
 /**
  * How a promise is used. `chained`: only by callbacks that nothing awaits. `dropped`: by a race or
@@ -18,7 +18,7 @@ export function useOf(node: Node, depth = 0): Use {
   let rank = 0;
   for (const user of node.users) rank = Math.max(rank, USES.indexOf(useBy(user, depth)));
   const use = USES[rank] as Use;
-  return node.kind === "call" && use !== "awaited" && isOwnerLost(node, depth + 1)
+  return node.kind === "operation" && use !== "awaited" && isOwnerLost(node, depth + 1)
     ? "dropped"
     : use;
 }
@@ -49,7 +49,10 @@ export function hasLost(node: Node, depth = 0): boolean {
 const isOwnerLost = ({ owner }: Node, depth = 0): boolean =>
   owner !== undefined && hasLost(owner, depth);
 
-/** Whether the call was made by an async function that has lost a race, and nothing awaits it. */
+/**
+ * Whether the operation was issued by an async function that has lost a race, and nothing awaits
+ * it.
+ */
 export const isInLoser = (node: Node): boolean => isOwnerLost(node) && useOf(node) === "dropped";
 
 export const isRace = ({ kind }: Node): boolean => kind === "race" || kind === "any";
@@ -67,13 +70,15 @@ export function racesOf(node: Node, isDeep = false, depth = 0): readonly Node[] 
   });
 }
 
-export const callsIn = ({ members = [] }: Node): readonly Call[] =>
-  members.flatMap(({ call }) => call ?? []);
+export const operationsIn = ({ members = [] }: Node): readonly Operation[] =>
+  members.flatMap(({ operation }) => operation ?? []);
 
 export interface PlainAwait {
   /** The last link in the chain of `then`s and `await`s that waits for the plain promise. */
   readonly reaction: Node;
-  /** Whether the promise races against a call or an async function, as a timeout timer does. */
+  /**
+   * Whether the promise races against an operation or an async function, as a timeout timer does.
+   */
   readonly isRaced: boolean;
 }
 
@@ -92,18 +97,19 @@ function plainAwaitsOf(node: Node, depth = 0): readonly PlainAwait[] {
   return [...node.users].flatMap((reaction) => {
     const { into } = reaction;
     if (into?.isSettled) return [];
-    const isRaced = into?.kind === "race" && into.members?.some((one) => one.call || isBranch(one));
+    const isRaced =
+      into?.kind === "race" && into.members?.some((one) => one.operation || isBranch(one));
     const next = into ?? reaction;
     const isLast = isRaced || next.users.size === 0 || depth > MAX_DEPTH;
     return isLast ? [{ reaction, isRaced: isRaced === true }] : plainAwaitsOf(next, depth + 1);
   });
 }
 
-/** Whether the function of a step awaits another call. */
-export function awaitsCall({ graph, blockers }: Scope): "yes" | "no" | "unknown" {
+/** Whether the function of a step awaits another operation. */
+export function awaitsOperation({ graph, blockers }: Region): "yes" | "no" | "unknown" {
   const origins = [...blockers.keys()].filter((one) => useBy(one) !== "dropped").map(originOf);
-  if (origins.some(({ kind }) => kind === "call")) return "yes";
-  // The step awaits a promise from outside itself. That promise depends on a call, unless the
+  if (origins.some(({ kind }) => kind === "operation")) return "yes";
+  // The step awaits a promise from outside itself. That promise depends on an operation, unless the
   // handler is waiting for a plain promise, such as a timer.
   if (origins.length === 0 || plainAwaitsIn(graph).length > 0) return "no";
   return graph.isComplete && origins.some(({ isCertain }) => isCertain) ? "yes" : "unknown";

@@ -27,7 +27,7 @@ import { type Journal, saveEntry, type WriteEntry } from "./journal.ts";
 export interface List {
   readonly execution: Execution;
   readonly journal: Journal;
-  /** The prefix of this call's error messages. */
+  /** The prefix of this operation's error messages. */
   readonly label: string;
   readonly stored: string;
   readonly jobs: readonly EnqueuedJob[];

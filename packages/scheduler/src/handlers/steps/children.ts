@@ -1,5 +1,5 @@
-// Implements `children`. The call stores one step together with the child Jobs, waits until they
-// have ended, and then stores their outcomes in a second entry.
+// Implements `children`. The operation stores one step together with the child Jobs, waits until
+// they have ended, and then stores their outcomes in a second entry.
 
 import { type Instant, mapOf, oneOf, quote } from "@mesh/input";
 import { budgetOf, type ChildrenFacts, decideChildren } from "@mesh/jobs/internal";
@@ -19,10 +19,10 @@ import { anyValue, check } from "../../validation/input.ts";
 import { asPermanent, fatal } from "../execution/errors.ts";
 import { type Execution, stateOf, type Unmet } from "../execution/execution.ts";
 import { duringOutage } from "../execution/outage.ts";
-import type { Call, Condition, Met, Poll, Replayed } from "./call.ts";
-import { checkCallName, perPoll, RANK } from "./call.ts";
 import { create, type List, loadChildren, runAgain } from "./child-jobs.ts";
-import { type CallJournal, dueTime, type Journal, saveEntry } from "./journal.ts";
+import { dueTime, type Journal, type OperationJournal, saveEntry } from "./journal.ts";
+import type { Condition, Met, Operation, Poll, Replayed } from "./operation.ts";
+import { checkName, perPoll, RANK } from "./operation.ts";
 
 const MAX_RESULT_BYTES = 16 * 2 ** 20;
 const TOO_LARGE = "the results have more than 16 MiB in all: store them elsewhere and return keys";
@@ -47,15 +47,15 @@ interface Decided {
   readonly position?: Position;
 }
 
-/** What the calls of `children` in one run share. */
-export interface ChildCalls {
+/** What the calls of `children` in one execution share. */
+export interface ChildWaits {
   readonly execution: Execution;
   /** The ids of the `children` calls whose Jobs have not ended. */
   readonly open: Set<string>;
   progress(poll: Poll): Promise<ReadonlyMap<string, ChildrenFacts>>;
 }
 
-export function childCallsOf(execution: Execution): ChildCalls {
+export function childWaitsOf(execution: Execution): ChildWaits {
   const open = new Set<string>();
   const read = () =>
     duringOutage(execution, () =>
@@ -69,14 +69,14 @@ const optionsShape = /* @__PURE__ */ mapOf(
   { onFailure: /* @__PURE__ */ oneOf(["Fail", "Continue"]), key: anyValue },
 );
 
-export function childrenCall(
-  childCalls: ChildCalls,
+export function childrenOperation(
+  childWaits: ChildWaits,
   name: string,
   jobs: readonly EnqueuedJob[],
   options: ChildrenOptions = {},
-): Call {
-  checkCallName("call of children", name, options);
-  const { execution } = childCalls;
+): Operation {
+  checkName("call of children", name, options);
+  const { execution } = childWaits;
   const { definitions, telemetry } = execution.runtime;
   const { key, onFailure = "Fail" } = options;
   const stored = callName("children", name, key);
@@ -92,15 +92,15 @@ export function childrenCall(
       const items = fingerprintsOf(jobs, (work) => definitions?.nameOf(work) ?? work);
       const budget = budgetOf(stateOf(execution));
       const list = { execution, journal, label, stored, jobs, items, budget };
-      const given = { ...list, trace: telemetry?.trace(), name, onFailure, childCalls, isHeld };
+      const given = { ...list, trace: telemetry?.trace(), name, onFailure, childWaits, isHeld };
       return open({ ...given, indexes: indexesOf(given) });
     },
   };
 }
 
 interface Given extends List {
-  readonly journal: CallJournal;
-  readonly childCalls: ChildCalls;
+  readonly journal: OperationJournal;
+  readonly childWaits: ChildWaits;
   readonly isHeld: boolean;
   readonly name: string;
   readonly onFailure: "Fail" | "Continue";
@@ -142,14 +142,14 @@ async function open(given: Given): Promise<Replayed | Condition> {
 }
 
 /**
- * The condition that a call's children have ended. `prepare` creates or reopens them, and is
+ * The condition that an operation's children have ended. `prepare` creates or reopens them, and is
  * repeated as long as it returns a reason why it cannot.
  */
 async function conditionOf(
   given: Given,
   prepare?: () => Promise<string | undefined>,
 ): Promise<Condition> {
-  const { execution, journal, stored, childCalls, name, onFailure } = given;
+  const { execution, journal, stored, childWaits, name, onFailure } = given;
   const { store } = execution.runtime;
   const now = store.now();
   const created = (): Created => journal.get(stored)?.value as Created;
@@ -158,7 +158,7 @@ async function conditionOf(
     const reason = await prepare?.();
     obstacle =
       reason === undefined ? undefined : await retryOf(journal, stored, store.now(), reason);
-    if (obstacle === undefined) childCalls.open.add(created().call);
+    if (obstacle === undefined) childWaits.open.add(created().call);
   };
   if (given.isHeld && prepare) obstacle = { until: 0 };
   else await tryPrepare();
@@ -172,12 +172,12 @@ async function conditionOf(
       const { call, count } = created();
       // Skip the read right after creating the children: if they have ended already, the store has
       // recorded a request to check the parent, which wakes it.
-      const facts = isNew || met ? undefined : (await childCalls.progress(poll)).get(call);
+      const facts = isNew || met ? undefined : (await childWaits.progress(poll)).get(call);
       isNew = false;
       if (count === 0 || (facts && decideChildren(facts, onFailure) !== "wait")) {
         met = await readOutcomes(given, created(), poll.now);
       }
-      if (met) childCalls.open.delete(call);
+      if (met) childWaits.open.delete(call);
       return met ?? { until: NO_TIMEOUT, wait: { kind: "children", name, call, count, onFailure } };
     },
   };
@@ -237,7 +237,9 @@ async function readOutcomes(
   return { at: isFailure ? (ends[index] as Instant) : Math.max(...ends), rank: RANK.last, run };
 }
 
-/** `bytes` is the size of all the call's results, none of which is loaded if that is too large. */
+/**
+ * `bytes` is the size of all the operation's results, none of which is loaded if that is too large.
+ */
 function outcomeOf(child: ChildSummary, bytes: number): StoredChild {
   const { id, status } = child as Pick<StoredChild, "id" | "status">;
   const { value: result, error, ...marks } = decodeOutcome(child.result);
@@ -250,7 +252,8 @@ const currentIndexOf = ({ indexes }: Given, index: number): number =>
   indexes?.indexOf(index) ?? index;
 
 /**
- * The outcomes in the order of the current list of Jobs. Throws if the call failed with a child.
+ * The outcomes in the order of the current list of Jobs. Throws if the operation failed with a
+ * child.
  */
 function resultOf(given: Given, { failed, all = [] }: Decided): readonly ChildOutcome[] {
   if (failed) throw failureOf(given, { ...failed, index: currentIndexOf(given, failed.index) });

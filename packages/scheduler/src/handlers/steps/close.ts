@@ -1,4 +1,4 @@
-// Ends the calls of a handler that has returned or thrown, and stores what a replay needs.
+// Ends the operations of a handler that has returned or thrown, and stores what a replay needs.
 
 import { quote } from "@mesh/input";
 import { PermanentError } from "../../errors/errors.ts";
@@ -7,30 +7,31 @@ import { type Steps, signalOf, snoozeOf } from "../execution/execution.ts";
 import { rateLimitOf } from "../execution/rate-limit.ts";
 import { warn } from "../execution/warnings.ts";
 import { isRace, useOf } from "./awaits.ts";
-import { changed, interruptAll, MAX_ABANDONED_MS } from "./call-loop.ts";
-import {
-  type CallState,
-  isStopping,
-  type PendingCall,
-  pendingOf,
-  workingOf,
-} from "./call-state.ts";
+import { changed, interruptAll, MAX_ABANDONED_MS } from "./loop.ts";
 import { detourOf } from "./replay.ts";
+import {
+  isStopping,
+  type PendingOperation,
+  pendingOf,
+  type StepsState,
+  workingOf,
+} from "./state.ts";
 
 export async function close(
-  state: CallState,
+  state: StepsState,
   ending: { readonly error?: unknown } | undefined,
 ): ReturnType<Steps["close"]> {
   const { execution, outcomes, loop } = state;
   const isRefused = rateLimitOf(ending?.error) !== undefined;
-  // A worker that stops does not count a failure, also of a run that has only replayed its calls.
+  // A worker that stops does not count a failure, also of an execution that has only replayed its
+  // operations.
   if (ending) outcomes.signal ??= signalOf(execution);
   const isDone = (): boolean => !ending && !snoozeOf(execution) && !loop.interrupted;
   const mistake = loop.interrupted ? undefined : detourOf(state);
   if (!isDone() && !isRefused && !loop.interrupted && !mistake) warnIfStuck(state, ending?.error);
-  const untilIdle = (phase: CallState["phase"]): Promise<void> =>
+  const untilIdle = (phase: StepsState["phase"]): Promise<void> =>
     new Promise((onIdle) => changed(Object.assign(state, { phase, onIdle })));
-  const hasWaits = pendingOf(state).some(({ call }) => call.mayWait);
+  const hasWaits = pendingOf(state).some(({ operation }) => operation.mayWait);
   if (!ending && !mistake && !outcomes.isStopped && !loop.interrupted && hasWaits)
     await untilIdle("returned");
   state.hasReturned = isDone() && !outcomes.isStopped;
@@ -40,10 +41,11 @@ export async function close(
   const unfinished = workingOf(state).filter(isWanted).map(unfinishedError);
   const ignored = [...(await outcomes.rejections.close()), ...unfinished];
   state.phase = "closed";
-  // If the handler caught a call's shutdown error and returned, its work is not done: fail it.
+  // If the handler caught an operation's shutdown error and returned, its work is not done: fail
+  // it.
   const own = isDone() ? (outcomes.isStopped ? [outcomes.signal?.reason] : ignored) : [];
-  // `late` is the `PermanentError` of a call that the handler did not wait for. After a rate limit
-  // the handler runs again, so ignore that error if the handler may catch it then.
+  // `late` is the `PermanentError` of an operation that the handler did not wait for. After a rate
+  // limit the handler runs again, so ignore that error if the handler may catch it then.
   const { failures, late } = outcomes;
   const uncaught = isRefused && late?.mayBeCaught ? undefined : late?.error;
   const lateError =
@@ -51,7 +53,7 @@ export async function close(
     uncaught ??
     (own.length > 0 ? own[0] || new Error(`a step threw ${quote(own[0])}`) : undefined);
   const unmet = loop.suspendedFor;
-  if (pendingOf(state).some(({ call, condition }) => call.mayWait || condition))
+  if (pendingOf(state).some(({ operation, condition }) => operation.mayWait || condition))
     interruptAll(state);
   try {
     if (!lateError && unmet) await failures?.save();
@@ -68,11 +70,13 @@ export async function close(
   return { unmet, lateError };
 }
 
-const isWanted = ({ node }: PendingCall): boolean =>
+const isWanted = ({ node }: PendingOperation): boolean =>
   useOf(node) !== "dropped" && ![...node.users].some(({ into }) => into && isRace(into));
 
-/** Warns of a run that only replayed a handled error, and so ends as every later one will. */
-function warnIfStuck({ execution, outcomes, loop }: CallState, error: unknown): void {
+/**
+ * Warns of an execution that only replayed a handled error, and so ends as every later one will.
+ */
+function warnIfStuck({ execution, outcomes, loop }: StepsState, error: unknown): void {
   const name = outcomes.failures?.keptName(error);
   if (name === undefined || !loop.isReacting || outcomes.lastOrder > outcomes.storedOrder) return;
   const what = `the step ${quote(name)} does not run again, because a later step has succeeded`;
@@ -84,7 +88,7 @@ function warnIfStuck({ execution, outcomes, loop }: CallState, error: unknown): 
   );
 }
 
-function unfinishedError({ call }: PendingCall): Error {
+function unfinishedError({ operation }: PendingOperation): Error {
   const when = `${MAX_ABANDONED_MS / 60_000} minutes after the handler had returned`;
-  return new PermanentError(`the step ${quote(call.name)} still ran ${when}: await it`);
+  return new PermanentError(`the step ${quote(operation.name)} still ran ${when}: await it`);
 }

@@ -1,6 +1,7 @@
-// Stores the errors that a handler's calls have thrown, so that a replay throws them again. One
-// rule says when a failed step runs again instead: after the handler has failed, snoozed or hit a
-// rate limit, unless a later call has succeeded and the handler's error was not caused by it.
+// Stores the errors that a handler's operations have thrown, so that a replay throws them again.
+// One rule says when a failed step runs again instead: after the handler has failed, snoozed or hit
+// a rate limit, unless a later operation has succeeded and the handler's error was not caused by
+// it.
 
 import { quote } from "@mesh/input";
 import { roundOf } from "@mesh/jobs/internal";
@@ -18,8 +19,8 @@ import { fatal } from "../execution/errors.ts";
 import { type Execution, stateOf } from "../execution/execution.ts";
 import { RateLimitError } from "../execution/rate-limit.ts";
 import { RetryAfterError } from "../execution/retry-after.ts";
-import type { Call, Replayed } from "./call.ts";
 import type { Journal } from "./journal.ts";
+import type { Operation, Replayed } from "./operation.ts";
 import { copyError, decodeError, errorClasses, type Flaw, missingError } from "./replayed-error.ts";
 import {
   type Failure,
@@ -46,13 +47,13 @@ export function failuresOf(
   const { stored, forgotten, lastOrder, overtakers, ...segments } = read;
   const isHandled = (one: Failure): boolean => journal.isFollowed(orderOf(one), !one.isOuter);
   const saved = stored.flatMap(([one, isEarlier]) => (isEarlier && !isHandled(one) ? [] : one));
-  // The failures whose calls run again. They are forgotten before any call starts, because that
-  // call's success would make them look handled.
+  // The failures whose operations run again. They are forgotten before any operation starts,
+  // because that operation's success would make them look handled.
   const toForget = stored.flatMap(([one]) => (saved.includes(one) ? [] : orderOf(one)));
   const unsaved: Failure[] = [];
   const newOvertakers: Overtaker[] = [];
   const unasked = new Map(saved.map((one) => [`${one.repeat} ${one.stored}`, one]));
-  /** The values that this execution's calls have thrown, by sequence number. */
+  /** The values that this execution's operations have thrown, by sequence number. */
   const thrown = new Map<number, unknown>();
   const repeats = new Map<string, number>();
   let writing: Promise<void> = Promise.resolve();
@@ -115,8 +116,8 @@ export function failuresOf(
       if ([...thrown.values()].some((one) => causes.has(one))) return undefined;
       return saved.find((one) => thrown.has(orderOf(one)))?.name;
     },
-    /** The failed calls that a replay makes again. */
-    calls: saved.map((one): StoredCall => {
+    /** The failed operations that a replay issues again. */
+    operations: saved.map((one): StoredCall => {
       const { stored: call, isOuter, origin = { after: orderOf(one) - 1 } } = one;
       return { ...origin, call, order: orderOf(one), ...(!isOuter && { isNested: true }) };
     }),
@@ -124,8 +125,8 @@ export function failuresOf(
     suspect: () => suspect,
     /** Whether a failure or timeout stays, although a person has retried the Job. */
     isFinal: (order: number): boolean => journal.isFollowed(order) && !forgotten.has(order),
-    /** The stored error of this call, if it has one. Ask only once for each call. */
-    replay({ stored: name }: Call): Replayed | undefined {
+    /** The stored error of this operation, if it has one. Ask only once for each operation. */
+    replay({ stored: name }: Operation): Replayed | undefined {
       const repeat = (repeats.get(name) ?? -1) + 1;
       repeats.set(name, repeat);
       const failure = unasked.get(`${repeat} ${name}`);
@@ -133,9 +134,11 @@ export function failuresOf(
       unasked.delete(`${repeat} ${name}`);
       return { position: failure.position, read: () => Promise.reject(restore(failure)) };
     },
-    /** How many calls with this name came before the latest one. */
-    repeatOf: ({ stored: name }: Call): number => repeats.get(name) ?? 0,
-    /** Applies the rule to the calls inside a step that has failed with `error` and is retried. */
+    /** How many operations with this name came before the latest one. */
+    repeatOf: ({ stored: name }: Operation): number => repeats.get(name) ?? 0,
+    /**
+     * Applies the rule to the operations inside a step that has failed with `error` and is retried.
+     */
     forgetNested(error: unknown): void {
       const causes = causesOf(error);
       for (const list of [saved, unsaved]) {
@@ -148,8 +151,15 @@ export function failuresOf(
         }
       }
     },
-    /** Records an error that a call throws. With `origin`, it is a new failure, to be stored. */
-    add({ stored: call, name }: Call, position: Position, error: unknown, origin?: Origin): void {
+    /**
+     * Records an error that an operation throws. With `origin`, it is a new failure, to be stored.
+     */
+    add(
+      { stored: call, name }: Operation,
+      position: Position,
+      error: unknown,
+      origin?: Origin,
+    ): void {
       thrown.set(position.order, error);
       if (origin === undefined) return;
       const repeat = repeats.get(call) ?? 0;
@@ -165,8 +175,8 @@ export function failuresOf(
       throw fatal(new PermanentError(`${limit}: repeat the work inside one step, or use retries`));
     },
     /**
-     * Forgets the failures that caused the handler's `error`, so that their calls run again. A rate
-     * limit does not end the round, so it also forgets the failures without a later success.
+     * Forgets the failures that caused the handler's `error`, so that their operations run again. A
+     * rate limit does not end the round, so it also forgets the failures without a later success.
      */
     forget(error: unknown, isRateLimit: boolean): Promise<void> {
       const causes = causesOf(error);

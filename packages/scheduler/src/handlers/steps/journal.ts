@@ -1,5 +1,5 @@
-// The journal holds the stored outcomes of a Job's calls, as entries of the kind `step` that one
-// statement reads.
+// The journal holds the stored outcomes of a Job's operations, as entries of the kind `step` that
+// one statement reads.
 
 import { type Instant, quote } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
@@ -23,7 +23,7 @@ import { fatal, leaseLost } from "../execution/errors.ts";
 import { type Execution, stateOf } from "../execution/execution.ts";
 import { duringOutage } from "../execution/outage.ts";
 
-const MAX_CALLS = 1_000;
+const MAX_OPERATIONS = 1_000;
 /** Bounds the results of all steps of a Job, because each replay loads them. */
 const MAX_TOTAL_BYTES = 64 * 2 ** 20;
 const TOO_LARGE =
@@ -39,7 +39,7 @@ export interface Journal {
    * The entry from an earlier execution, or one without a position that `save` has stored since.
    */
   get(name: string): Entry | undefined;
-  /** Counts a call towards the Job's limit of steps, and throws if that is exceeded. */
+  /** Counts an operation towards the Job's limit of steps, and throws if that is exceeded. */
   admit(name: string): void;
   /** Counts a step's encoded `Outcome`. Returns it, or an error if the total would be too large. */
   admitResult(json: string): string;
@@ -47,20 +47,20 @@ export interface Journal {
   save(name: string, json: string, fields?: Partial<Entry>, write?: WriteEntry): Promise<void>;
   /** The highest sequence number among the outcomes that earlier executions have stored. */
   readonly lastOrder: number;
-  /** The calls that earlier executions have stored. */
-  readonly calls: readonly StoredCall[];
+  /** The operations that earlier executions have stored. */
+  readonly operations: readonly StoredCall[];
   /**
-   * Whether a call has succeeded that the handler made after this outcome. One from inside a step
-   * counts only with `isNested`.
+   * Whether an operation has succeeded that the handler issued after this outcome. One from inside
+   * a step counts only with `isNested`.
    */
   isFollowed(order: number, isNested?: boolean): boolean;
 }
 
-/** The journal as one call uses it: its entries get its origin. */
-export interface CallJournal extends Journal {
+/** The journal as one operation uses it: its entries get its origin. */
+export interface OperationJournal extends Journal {
   /** Whether a failure or a timeout stays, although a person has retried the Job. */
   isFinal(order: number): boolean;
-  /** Which call with its name this is, from 0. A handler may repeat a failed call. */
+  /** Which operation with its name this is, from 0. A handler may repeat a failed operation. */
   readonly repeat: number;
 }
 
@@ -68,7 +68,7 @@ export async function loadJournal(execution: Execution): Promise<Journal> {
   const { store } = execution.runtime;
   const stored = await duringOutage(execution, () => store.jobData.read(execution.record, "step"));
   const entries = new Map<string, Entry>();
-  const calls = new Set<string>();
+  const operations = new Set<string>();
   const earlier: StoredCall[] = [];
   const followed = { outer: 0, nested: 0 };
   const noteSuccess = (name: string, entry: Partial<Entry>, { after, isNested }: Origin): void => {
@@ -86,7 +86,7 @@ export async function loadJournal(execution: Execution): Promise<Journal> {
     const position = entry.position ?? { order: lastOrder + (isOutcome ? 1 : 0.5) };
     if (isOutcome) lastOrder = Math.max(lastOrder, position.order);
     if (isOutcome && !name.endsWith(" (message)")) bytes += Buffer.byteLength(value);
-    if (!BOOKKEEPING.test(name)) calls.add(name);
+    if (!BOOKKEEPING.test(name)) operations.add(name);
     entries.set(name, { ...entry, at, position });
     const origin = entry.origin ?? { after: Math.ceil(position.order) - 1 };
     const order = isOutcome ? position.order : Infinity;
@@ -94,13 +94,14 @@ export async function loadJournal(execution: Execution): Promise<Journal> {
     noteSuccess(name, entry, origin);
   }
   return {
-    calls: earlier,
+    operations: earlier,
     isFollowed: (order, isNested) => order <= followed[isNested ? "nested" : "outer"],
     lastOrder,
     get: (name) => entries.get(name),
     admit(name) {
-      if (calls.has(name) || calls.size < MAX_CALLS) return void calls.add(name);
-      const limit = `a Job can have ${MAX_CALLS} steps, including calls of children and receive`;
+      if (operations.has(name) || operations.size < MAX_OPERATIONS)
+        return void operations.add(name);
+      const limit = `a Job can have ${MAX_OPERATIONS} steps, including calls of children and receive`;
       throw new PermanentError(`${limit}: do more in each, or split the Job`);
     },
     admitResult(json) {
@@ -114,21 +115,21 @@ export async function loadJournal(execution: Execution): Promise<Journal> {
       await saveEntry(execution, { kind: "step", name, value: JSON.stringify(entry) }, write);
       if (fields.origin) noteSuccess(name, entry, fields.origin);
       if (fields.position) execution.hasProgressed = true;
-      // Cache only entries without a position, which later calls look up. An outcome is not read
-      // again.
+      // Cache only entries without a position, which later operations look up. An outcome is not
+      // read again.
       if (!fields.position)
         entries.set(name, { ...entry, at: store.now(), position: { order: 0 } });
     },
   };
 }
 
-export function callJournalOf(
+export function operationJournalOf(
   execution: Execution,
   journal: Journal,
   call: string,
   origin: Origin,
-  failures: Pick<CallJournal, "isFinal" | "repeat">,
-): CallJournal {
+  failures: Pick<OperationJournal, "isFinal" | "repeat">,
+): OperationJournal {
   const save: Journal["save"] = (name, json, fields, write) => {
     const bookkeeping = name !== call && {
       ...roundOf(stateOf(execution)),
@@ -139,10 +140,13 @@ export function callJournalOf(
   return { ...journal, save, ...failures };
 }
 
-/** The time that a call waits for. Once stored, it holds even if a replay computes another time. */
+/**
+ * The time that an operation waits for. Once stored, it holds even if a replay computes another
+ * time.
+ */
 export interface DueTime {
   readonly at: Instant;
-  /** When the call was first reached. */
+  /** When the operation was first reached. */
   readonly since: Instant;
   readonly isNew: boolean;
   /** Stores the due time, unless it is stored already. */

@@ -1,4 +1,4 @@
-// Runs one call (a step, `children` or `receive`) until its outcome is ready for the handler.
+// Runs one operation (a step, `children` or `receive`) until its outcome is ready for the handler.
 
 import { quote } from "@mesh/input";
 import { roundOf } from "@mesh/jobs/internal";
@@ -11,13 +11,14 @@ import {
   isInTimedStep,
 } from "../../model/handler-frame.ts";
 import type { Position, StoredCall } from "../../model/journal-entries.ts";
-import { inScope, unseen } from "../../model/neutral-context.ts";
+import { inRegion, unseen } from "../../model/neutral-context.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import { isFatal, SNOOZE } from "../execution/errors.ts";
 import { type Execution, signalOf, stateOf, type Unmet } from "../execution/execution.ts";
 import { rateLimitOf } from "../execution/rate-limit.ts";
-import { callsIn, isInLoser, isRace, plainAwaitsIn, racesOf, useOf } from "./awaits.ts";
-import { type Call, type CallControl, type Condition, RANK, type Ready } from "./call.ts";
+import { isInLoser, isRace, operationsIn, plainAwaitsIn, racesOf, useOf } from "./awaits.ts";
+import { type Failures, failuresOf } from "./failures.ts";
+import { type Journal, loadJournal, operationJournalOf } from "./journal.ts";
 import {
   afterNextPoll,
   changed,
@@ -26,52 +27,57 @@ import {
   noteReaction,
   suspend,
   throwFrom,
-} from "./call-loop.ts";
+} from "./loop.ts";
 import {
-  type CallState,
+  type Condition,
+  type Operation,
+  type OperationControl,
+  RANK,
+  type Ready,
+} from "./operation.ts";
+import { newNode, newRegion, type Region } from "./promise-graph.ts";
+import { detourOf, isOvertaken, originOf } from "./replay.ts";
+import {
   isStopping,
   mayNeedHooks,
-  type PendingCall,
+  type PendingOperation,
   pendingOf,
+  type StepsState,
   workingOf,
-} from "./call-state.ts";
-import { type Failures, failuresOf } from "./failures.ts";
-import { callJournalOf, type Journal, loadJournal } from "./journal.ts";
-import { newNode, newScope, type Scope } from "./promise-graph.ts";
-import { detourOf, isOvertaken, originOf } from "./replay.ts";
-import { followUnwinding, handled, isUnwinding, markHandled, nextTurn } from "./unwinding.ts";
+} from "./state.ts";
+import { followUnwinding, handled, isUnwinding, markHandled, nextIteration } from "./unwinding.ts";
 
 type Settle = readonly [resolve: (value: unknown) => void, reject: (error: unknown) => void];
 
-/** Starts a call, and returns the promise that the handler awaits. */
-export function begin(state: CallState, call: Call): Promise<unknown> {
+/** Starts an operation, and returns the promise that the handler awaits. */
+export function begin(state: StepsState, operation: Operation): Promise<unknown> {
   const { outcomes, watcher } = state;
-  const { pending, made } = outcomes;
-  const step = `the step ${quote(call.stored)}`;
-  const steps = pendingOf(state, "running").flatMap(({ scope }) => scope ?? []);
-  const scope = watcher.currentScope();
-  const isNested = scope?.isStep ?? (steps.length > 0 && isInStep());
+  const { pending, issued } = outcomes;
+  const step = `the step ${quote(operation.stored)}`;
+  const steps = pendingOf(state, "running").flatMap(({ region }) => region ?? []);
+  const region = watcher.currentRegion();
+  const isNested = region?.isStep ?? (steps.length > 0 && isInStep());
   // A step that succeeded now would count as the handling of every error before it.
   if (state.phase === "closed" || (state.phase === "closing" && !isNested)) {
     if (!state.hasReturned) throw new Error(`${step} did not start: its attempt has ended`);
     throw new PermanentError(`${step} was called after the handler had returned: await it`);
   }
   // A wait would end the function and its timer, and a step could outlast the timeout.
-  if (outcomes.hasTimedStep && (scope?.hasTimeout ?? isInTimedStep())) {
+  if (outcomes.hasTimedStep && (region?.hasTimeout ?? isInTimedStep())) {
     const fix = "move it out of that step, or give the timeout to the inner call";
     throw new PermanentError(`${step} is inside a step with timeoutSeconds: ${fix}`);
   }
-  const callers = !isNested ? [] : scope?.isStep ? [scope] : steps;
-  const earlier = made.get(call.stored);
+  const callers = !isNested ? [] : region?.isStep ? [region] : steps;
+  const earlier = issued.get(operation.stored);
   if (earlier) {
-    // The retry of a step makes the calls of its earlier try again.
+    // The retry of a step issues the operations of its earlier try again.
     if (isNested && earlier.item.callers.some(({ isRetried }) => isRetried)) {
       earlier.item.callers = callers;
       return earlier.promise;
     }
     // A loop may repeat a wait that has lost a race. It then continues the same wait.
-    const isLoser = pending.has(earlier.item.call) && useOf(earlier.item.node) === "dropped";
-    if (call.key !== undefined || (call.mayWait && isLoser)) return earlier.promise;
+    const isLoser = pending.has(earlier.item.operation) && useOf(earlier.item.node) === "dropped";
+    if (operation.key !== undefined || (operation.mayWait && isLoser)) return earlier.promise;
     throw new PermanentError(`${step} is used twice: give each step its own name, or a key`);
   }
   if (state.execution.completing) throw new Error(`${step} follows complete: move it before`);
@@ -80,44 +86,44 @@ export function begin(state: CallState, call: Call): Promise<unknown> {
     settle = functions;
   };
   const promise = handled(unseen(() => new Promise(executor)));
-  if (call.mayWait && watcher.open()) {
+  if (operation.mayWait && watcher.open()) {
     // Promise tracking starts only now. A step that is already running may contain this wait, or
     // await a function that does, so mark each as possibly blocked.
     const graceMs = !isNested && isInHandler() ? MAX_ABANDONED_MS : 0;
     const since = isNested && steps.length === 1 ? -Infinity : realTimers.now() + graceMs;
     for (const { blockers } of steps) blockers.set(newNode("await", watcher.graph), since);
   }
-  const node = watcher.add(call, promise);
+  const node = watcher.add(operation, promise);
   const [origin, index] = [originOf(state, isNested), outcomes.count++];
-  const item: PendingCall = {
-    call,
+  const item: PendingOperation = {
+    operation,
     node,
     origin,
     index,
-    madeAt: realTimers.now(),
+    issuedAt: realTimers.now(),
     callers,
     state: "opening",
   };
-  outcomes.indexes.set(call.stored, index);
+  outcomes.indexes.set(operation.stored, index);
   noteReaction(state);
-  pending.set(call, item);
-  made.set(call.stored, { item, promise });
-  // Clear only the promise-tracking scope, so that a step keeps the caller's `AsyncLocalStorage`.
-  void inScope(undefined, () => perform(state, item, settle));
+  pending.set(operation, item);
+  issued.set(operation.stored, { item, promise });
+  // Clear only the promise-tracking region, so that a step keeps the caller's `AsyncLocalStorage`.
+  void inRegion(undefined, () => perform(state, item, settle));
   return promise;
 }
 
 async function perform(
-  state: CallState,
-  item: PendingCall,
+  state: StepsState,
+  item: PendingOperation,
   [resolve, reject]: Settle,
 ): Promise<void> {
   const { outcomes, loop } = state;
-  const { call } = item;
+  const { operation } = item;
   try {
     const value = await resultOf(state, item);
     item.handOver = () => {
-      outcomes.pending.delete(call);
+      outcomes.pending.delete(operation);
       resolve(value);
     };
   } catch (error) {
@@ -125,11 +131,12 @@ async function perform(
       const unmet = takeSnooze(state.execution);
       await untilMet(state, item, { since: 0, check: async () => unmet });
     }
-    const wasNotStored = item.position !== undefined && !item.isReplayed && call.kind === "step";
+    const wasNotStored =
+      item.position !== undefined && !item.isReplayed && operation.kind === "step";
     // A handler that caught the error of a step that has succeeded would take the wrong branch.
     if (isFatal(error) || wasNotStored) fail(state, error);
     const isCutShort = loop.interrupted !== undefined || outcomes.signal?.aborted;
-    // A step can outlast the handler's suspension. The next run then gets its error.
+    // A step can outlast the handler's suspension. The next execution then gets its error.
     const isForReplay = loop.suspendedFor && loop.interrupted?.get(item) === "no";
     const isOwn =
       item.position === undefined &&
@@ -148,10 +155,10 @@ async function perform(
     if (isStopping(state) && !item.isReplayed && useOf(item.node) !== "dropped")
       outcomes.isStopped = true;
     item.handOver = () => {
-      outcomes.pending.delete(call);
+      outcomes.pending.delete(operation);
       // The handler may try a failed step again.
-      outcomes.made.delete(call.stored);
-      outcomes.failures?.add(call, position, error, isOwn ? item.origin : undefined);
+      outcomes.issued.delete(operation.stored);
+      outcomes.failures?.add(operation, position, error, isOwn ? item.origin : undefined);
       if (!isCutShort && state.phase !== "closed") outcomes.rejections.add(error, item.node);
       const isMarked = state.watcher.graph.isComplete && !outcomes.signal?.aborted;
       if (isCutShort ? !isMarked : state.phase === "closed") followUnwinding();
@@ -161,48 +168,54 @@ async function perform(
   changed(state);
 }
 
-async function resultOf(state: CallState, item: PendingCall): Promise<unknown> {
+async function resultOf(state: StepsState, item: PendingOperation): Promise<unknown> {
   const { outcomes } = state;
-  const { call } = item;
+  const { operation } = item;
   outcomes.loading ??= load(state);
   const journal = await outcomes.loading;
-  journal.admit(call.stored);
+  journal.admit(operation.stored);
   await saveFailures(state);
   // A new `children` call reads the abort signal in `open` already, so watch the signal from here.
-  if (call.kind === "children" && !journal.get(call.stored)) outcomes.signal ??= watchAbort(state);
+  if (operation.kind === "children" && !journal.get(operation.stored))
+    outcomes.signal ??= watchAbort(state);
   const failures = outcomes.failures as Failures;
-  const replayed = failures.replay(call);
-  // A call that was repeated after a failure has several stored outcomes: match only this one.
-  const isMade = ({ call: name, order }: StoredCall): boolean =>
-    name === call.stored && (!replayed || [replayed.position.order, Infinity].includes(order));
-  for (const one of [...outcomes.unmade].filter(isMade)) outcomes.unmade.delete(one);
-  if (!replayed && failures.suspect() && !journal.calls.some((one) => one.call === call.stored)) {
-    await nextTurn();
+  const replayed = failures.replay(operation);
+  // An operation that was repeated after a failure has several stored outcomes: match only this
+  // one.
+  const isIssued = ({ call: name, order }: StoredCall): boolean =>
+    name === operation.stored && (!replayed || [replayed.position.order, Infinity].includes(order));
+  for (const one of [...outcomes.unissued].filter(isIssued)) outcomes.unissued.delete(one);
+  if (
+    !replayed &&
+    failures.suspect() &&
+    !journal.operations.some((one) => one.call === operation.stored)
+  ) {
+    await nextIteration();
     const detour = detourOf(state);
     if (detour) throw detour;
   }
-  const history = { isFinal: failures.isFinal, repeat: failures.repeatOf(call) };
-  const own = callJournalOf(state.execution, journal, call.stored, item.origin, history);
-  const found = replayed ?? (await call.open(own, mayBeInLoser(state, item)));
+  const history = { isFinal: failures.isFinal, repeat: failures.repeatOf(operation) };
+  const own = operationJournalOf(state.execution, journal, operation.stored, item.origin, history);
+  const found = replayed ?? (await operation.open(own, mayBeInLoser(state, item)));
   if ("read" in found) {
     Object.assign(item, { state: "ending", position: found.position, isReplayed: true });
     outcomes.lastOrder = Math.max(outcomes.lastOrder, Math.ceil(found.position.order));
     return found.read();
   }
   outcomes.signal ??= watchAbort(state);
-  // Throw before a wait stores its due time, so that the time counts from a live attempt.
+  // Throw before a wait stores its due time, so that the time counts from a live execution.
   outcomes.signal.throwIfAborted();
   if (entersUnseenRace(state)) suspend(state);
   return runWhenReady(state, item, found);
 }
 
-/** Does the work of a call, or of a step's next try, once nothing holds it back. */
+/** Does the work of an operation, or of a step's next try, once nothing holds it back. */
 async function runWhenReady(
-  state: CallState,
-  item: PendingCall,
+  state: StepsState,
+  item: PendingOperation,
   found: Ready | Condition,
 ): Promise<unknown> {
-  const [{ outcomes }, { call }] = [state, item];
+  const [{ outcomes }, { operation }] = [state, item];
   const isHeld = mayBeInLoser(state, item) || (state.loop.suspendedFor && !item.origin.isNested);
   const held = "run" in found && isHeld ? whenAwaited(found) : found;
   const ready = "check" in held ? await untilMet(state, item, held) : held;
@@ -212,27 +225,33 @@ async function runWhenReady(
     return (await untilMet(state, item, handOverOf(state))).run(controlOf(state, item));
   outcomes.signal?.throwIfAborted();
   // A step counts as following every outcome that the handler got before the step started.
-  if (call.kind === "step") Object.assign(item.origin, { after: state.loop.lastHanded });
+  if (operation.kind === "step") Object.assign(item.origin, { after: state.loop.lastHanded });
   if (item.state === "opening") item.state = "running";
   changed(state);
   // A step that races against a wait starts after the next poll, so that a message that has already
   // arrived wins, however quick the step is.
-  const isWaiting = (rival: Call): boolean => rival.kind !== "step" && outcomes.pending.has(rival);
-  if (!item.condition && racesOf(item.node).flatMap(callsIn).some(isWaiting))
+  const isWaiting = (rival: Operation): boolean =>
+    rival.kind !== "step" && outcomes.pending.has(rival);
+  if (!item.condition && racesOf(item.node).flatMap(operationsIn).some(isWaiting))
     await afterNextPoll(state);
   return ready.run(controlOf(state, item));
 }
 
-/** Whether steps are about to start in a race, whose timer an unwatched run would not see win. */
-function entersUnseenRace(state: CallState): boolean {
+/**
+ * Whether steps are about to start in a race, whose timer an unwatched execution would not see win.
+ */
+function entersUnseenRace(state: StepsState): boolean {
   if (state.watcher.graph.isComplete || !mayNeedHooks(state)) return false;
-  const calls = pendingOf(state);
-  const areNew = calls.every((one) => one.state === "opening" && one.call.isImmediate);
-  return areNew && calls.some(({ node }) => racesOf(node).length > 0);
+  const operations = pendingOf(state);
+  const areNew = operations.every((one) => one.state === "opening" && one.operation.isImmediate);
+  return areNew && operations.some(({ node }) => racesOf(node).length > 0);
 }
 
-/** Whether the call or its function has lost a race, or may lose one as in an earlier run. */
-function mayBeInLoser(state: CallState, item: PendingCall): boolean {
+/**
+ * Whether the operation or its function has lost a race, or may lose one as in an earlier
+ * execution.
+ */
+function mayBeInLoser(state: StepsState, item: PendingOperation): boolean {
   const [{ loop, outcomes }, { node }] = [state, item];
   return (
     isInLoser(node) ||
@@ -253,19 +272,19 @@ const whenAwaited = ({ run }: Ready): Condition => ({
  * Whether to leave this step to another worker, because this one drains. A handler without a
  * finished step continues here, because the other worker would repeat all its work.
  */
-const mustHandOver = ({ execution, loop, phase }: CallState, item: PendingCall): boolean =>
+const mustHandOver = ({ execution, loop, phase }: StepsState, item: PendingOperation): boolean =>
   execution.worker.isStopped &&
   loop.last !== undefined &&
-  item.call.kind === "step" &&
+  item.operation.kind === "step" &&
   !item.origin.isNested &&
   phase === "running" &&
   !loop.interrupted;
 
 /**
  * Holds a new step while the worker drains, because it might not end in time. Once the running
- * steps have ended, the attempt is interrupted, and another worker continues from this step.
+ * steps have ended, the execution is interrupted, and another worker continues from this step.
  */
-const handOverOf = (state: CallState): Condition => ({
+const handOverOf = (state: StepsState): Condition => ({
   since: 0,
   async check({ now }) {
     if (workingOf(state).length === 0) state.execution.worker.interrupt(state.execution);
@@ -273,32 +292,32 @@ const handOverOf = (state: CallState): Condition => ({
   },
 });
 
-async function load(state: CallState): Promise<Journal> {
+async function load(state: StepsState): Promise<Journal> {
   const { execution, outcomes } = state;
   const journal = await loadJournal(execution);
   const failures = failuresOf(execution, journal, (error) => fail(state, error));
-  for (const one of [...journal.calls, ...failures.calls, ...failures.overtakers])
-    if (!one.isNested) outcomes.unmade.add(one);
+  for (const one of [...journal.operations, ...failures.operations, ...failures.overtakers])
+    if (!one.isNested) outcomes.unissued.add(one);
   const lastOrder = Math.max(journal.lastOrder, failures.lastOrder);
   Object.assign(outcomes, { journal, failures, lastOrder, storedOrder: lastOrder });
   return journal;
 }
 
 /**
- * Stores the call errors that the handler has caught. It waits one turn first: an uncaught error
- * has ended the handler by then, and needs no write.
+ * Stores the operation errors that the handler has caught. It waits one iteration of the event loop
+ * first: an uncaught error has ended the handler by then, and needs no write.
  */
-async function saveFailures(state: CallState): Promise<void> {
+async function saveFailures(state: StepsState): Promise<void> {
   if (!state.outcomes.failures?.hasUnsaved()) return;
-  await nextTurn();
+  await nextIteration();
   if (state.phase !== "closed") await state.outcomes.failures.save();
 }
 
 /**
- * Returns the attempt's signal, and stops promise tracking on abort, since the handler may never
+ * Returns the execution's signal, and stops promise tracking on abort, since the handler may never
  * end.
  */
-function watchAbort({ execution, watcher }: CallState): AbortSignal {
+function watchAbort({ execution, watcher }: StepsState): AbortSignal {
   const signal = signalOf(execution);
   signal.addEventListener("abort", () => {
     markHandled(watcher.graph);
@@ -308,12 +327,12 @@ function watchAbort({ execution, watcher }: CallState): AbortSignal {
 }
 
 /**
- * Whether a step that returned a snooze is treated as a wait, so that it interrupts no other call.
- * That is so if it has lost a race, or other waits are pending.
+ * Whether a step that returned a snooze is treated as a wait, so that it interrupts no other
+ * operation. That is so if it has lost a race, or other waits are pending.
  */
-function isSnoozeAWait(state: CallState, item: PendingCall): boolean {
+function isSnoozeAWait(state: StepsState, item: PendingOperation): boolean {
   if (state.loop.interrupted) return false;
-  const hasOthers = pendingOf(state).some((other) => other !== item && other.call.mayWait);
+  const hasOthers = pendingOf(state).some((other) => other !== item && other.operation.mayWait);
   return useOf(item.node) === "dropped" || (hasOthers && state.phase === "running");
 }
 
@@ -323,7 +342,7 @@ function takeSnooze({ snooze, runtime }: Execution): Unmet {
   return snooze ?? { until: runtime.store.now() };
 }
 
-function untilMet(state: CallState, item: PendingCall, condition: Condition): Promise<Ready> {
+function untilMet(state: StepsState, item: PendingOperation, condition: Condition): Promise<Ready> {
   return new Promise((resolve) => {
     Object.assign(item, { state: "waiting", condition });
     item.start = (ready, isCertain) => {
@@ -336,15 +355,15 @@ function untilMet(state: CallState, item: PendingCall, condition: Condition): Pr
   });
 }
 
-function controlOf(state: CallState, item: PendingCall): CallControl {
+function controlOf(state: StepsState, item: PendingOperation): OperationControl {
   return {
     end: () => end(state, item),
     async enter(body, timeout) {
-      const scope = newScope(state.watcher.graph, true);
-      item.scope = scope;
-      if (timeout) [scope.hasTimeout, state.outcomes.hasTimedStep] = [true, true];
+      const region = newRegion(state.watcher.graph, true);
+      item.region = region;
+      if (timeout) [region.hasTimeout, state.outcomes.hasTimedStep] = [true, true];
       const frame = timeout ? asMeshTimedStep : asMeshStep;
-      const running = state.watcher.enter(() => frame(body), scope);
+      const running = state.watcher.enter(() => frame(body), region);
       const value = await (timeout ? untilAborted(running, timeout) : running);
       // If the step caught the snooze error of a wait, its return value must not be stored as a
       // result.
@@ -356,7 +375,7 @@ function controlOf(state: CallState, item: PendingCall): CallControl {
       !state.outcomes.signal?.aborted &&
       !state.execution.completing,
     retry(error, condition) {
-      (item.scope as Scope).isRetried = true;
+      (item.region as Region).isRetried = true;
       state.outcomes.failures?.forgetNested(error);
       return runWhenReady(state, item, condition);
     },
@@ -371,13 +390,18 @@ function untilAborted(running: Promise<unknown>, signal: AbortSignal): Promise<u
   });
 }
 
-function hasGotSuspension({ loop }: CallState, item: PendingCall): boolean {
-  const awaitedCall = loop.interrupted?.get(item);
-  return awaitedCall === "yes" || (awaitedCall === "unknown" && isUnwinding());
+function hasGotSuspension({ loop }: StepsState, item: PendingOperation): boolean {
+  const awaitedOperation = loop.interrupted?.get(item);
+  return awaitedOperation === "yes" || (awaitedOperation === "unknown" && isUnwinding());
 }
 
-/** Assigns the outcome of a call its sequence number and timing, unless it has them already. */
-function end({ execution, outcomes, watcher: { graph } }: CallState, item: PendingCall): Position {
+/**
+ * Assigns the outcome of an operation its sequence number and timing, unless it has them already.
+ */
+function end(
+  { execution, outcomes, watcher: { graph } }: StepsState,
+  item: PendingOperation,
+): Position {
   item.state = "ending";
   if (item.position !== undefined) return item.position;
   // An incomplete graph may miss a promise that the handler awaits.

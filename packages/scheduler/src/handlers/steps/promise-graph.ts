@@ -1,9 +1,10 @@
 // JavaScript does not tell a promise who waits for it, so Mesh keeps a graph of the promises of one
-// run. `with-hooks.ts` or `without-hooks.ts` builds it, and `awaits.ts` reads it. A *plain* promise
-// is one that no call settles, such as a timer or a query. See docs/internals/waits.md.
+// execution. `with-hooks.ts` or `without-hooks.ts` builds it, and `awaits.ts` reads it. A *plain*
+// promise is one that no operation settles, such as a timer or a query. See
+// docs/internals/waits.md.
 
 import { realTimers } from "../../model/real-timers.ts";
-import type { Call } from "./call.ts";
+import type { Operation } from "./operation.ts";
 
 export type Combinator = "race" | "any" | "all" | "allSettled";
 
@@ -12,9 +13,9 @@ export type Combinator = "race" | "any" | "all" | "allSettled";
  * source.
  */
 export interface Node {
-  kind: "call" | "plain" | "function" | "await" | "then" | "member" | Combinator;
+  kind: "operation" | "plain" | "function" | "await" | "then" | "member" | Combinator;
   readonly graph: Graph;
-  readonly scope: Scope | undefined;
+  readonly region: Region | undefined;
   source?: Node | undefined;
   /** The `await`s and `then`s on this promise that have not run yet. */
   readonly users: Set<Node>;
@@ -24,11 +25,13 @@ export interface Node {
    * For a combinator such as `race` or `all`: one reaction for each promise that was passed to it.
    */
   members?: Node[] | undefined;
-  /** The call that this promise stands for, or follows through `then`. */
-  call?: Call | undefined;
+  /** The operation that this promise stands for, or follows through `then`. */
+  operation?: Operation | undefined;
   /** For a `new Promise`: the promise on which its executor has called `then`. */
   wraps?: Node | undefined;
-  /** For an `await`, a call or an async function: the async function that made it, if known. */
+  /**
+   * For an `await`, an operation or an async function: the async function that made it, if known.
+   */
   owner?: Node | undefined;
   /** Set for a function that has ended as the loser of a race. */
   wasLost?: boolean;
@@ -42,11 +45,11 @@ export interface Node {
 }
 
 /** The code that a promise was created in: the handler itself, or the function of one step. */
-export interface Scope {
+export interface Region {
   readonly graph: Graph;
   readonly isStep: boolean;
   /**
-   * Whether every promise of this scope gets a node. In a step, that starts with its first wait.
+   * Whether every promise of this region gets a node. In a step, that starts with its first wait.
    */
   isDetailed: boolean;
   /** Set for the try of a step that has a timeout, and for one that has failed and is retried. */
@@ -64,27 +67,29 @@ export interface Graph {
   readonly pending: Map<Node, Promise<unknown> | undefined>;
   /** The combinators that have settled before all of their members. */
   readonly decided: Node[];
-  /** Called when a promise outside any step, such as a timer, wins a race that involves calls. */
+  /**
+   * Called when a promise outside any step, such as a timer, wins a race that involves operations.
+   */
   onPlainWin?: (race: Node) => void;
 }
 
 /** Builds the promise graph of one execution of a handler. */
 export interface Watcher {
   readonly graph: Graph;
-  /** Runs the handler, or with `scope` the function of a step. */
-  enter<T>(run: () => T, scope?: Scope): T;
-  currentScope(): Scope | undefined;
+  /** Runs the handler, or with `region` the function of a step. */
+  enter<T>(run: () => T, region?: Region): T;
+  currentRegion(): Region | undefined;
   /**
    * Tracks promises from now on, and from the start in later executions of this handler. Returns
    * true if tracking was off until now.
    */
   open(): boolean;
-  /** Adds the promise of a call, which the running code has just made. */
-  add(call: Call, promise: Promise<unknown>): Node;
+  /** Adds the promise of an operation, which the running code has just issued. */
+  add(operation: Operation, promise: Promise<unknown>): Node;
   close(): void;
 }
 
-export const newScope = (graph: Graph, isStep: boolean): Scope => ({
+export const newRegion = (graph: Graph, isStep: boolean): Region => ({
   graph,
   isStep,
   isDetailed: !isStep,
@@ -94,27 +99,27 @@ export const newScope = (graph: Graph, isStep: boolean): Scope => ({
 export function newNode(
   kind: Node["kind"],
   graph: Graph,
-  scope?: Scope,
+  region?: Region,
   promise?: Promise<unknown>,
 ): Node {
-  const node: Node = { kind, graph, scope, users: new Set(), isCertain: true, isSettled: false };
+  const node: Node = { kind, graph, region, users: new Set(), isCertain: true, isSettled: false };
   graph.pending.set(node, promise);
   return node;
 }
 
 export function link(reaction: Node, source: Node): void {
-  const { scope } = reaction;
+  const { region } = reaction;
   reaction.source = source;
-  reaction.call = source.call;
+  reaction.operation = source.operation;
   source.users.add(reaction);
   source.isUsed = true;
   const isPlain = source.kind === "plain" && source.isCertain && !source.wraps;
-  if (scope?.isStep && source.scope !== scope && !isPlain)
-    scope.blockers.set(reaction, realTimers.now());
+  if (region?.isStep && source.region !== region && !isPlain)
+    region.blockers.set(reaction, realTimers.now());
 }
 
 export function unlink(reaction: Node): void {
   reaction.source?.users.delete(reaction);
-  reaction.scope?.blockers.delete(reaction);
+  reaction.region?.blockers.delete(reaction);
   reaction.source = undefined;
 }

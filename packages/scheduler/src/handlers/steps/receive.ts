@@ -13,17 +13,17 @@ import { messageParser, type ParseMessage } from "../execution/contracts.ts";
 import { asPermanent } from "../execution/errors.ts";
 import { type Execution, stateOf } from "../execution/execution.ts";
 import { currentTime, duringOutage } from "../execution/outage.ts";
+import { dueTime, type Journal, saveEntry } from "./journal.ts";
 import {
-  type Call,
-  type CallControl,
   type Condition,
-  checkCallName,
+  checkName,
   DROPPED,
+  type Operation,
+  type OperationControl,
   type Poll,
   perPoll,
   RANK,
-} from "./call.ts";
-import { dueTime, type Journal, saveEntry } from "./journal.ts";
+} from "./operation.ts";
 
 const optionsShape = /* @__PURE__ */ mapOf({ timeoutSeconds: duration }, { key: anyValue });
 
@@ -36,7 +36,10 @@ export interface Receiver {
    * Makes the store request a check of this Job when it begins to wait, so no message is missed.
    */
   watch(): Promise<void>;
-  /** When each open `receive` stops waiting, by message name and then by the call's stored name. */
+  /**
+   * When each open `receive` stops waiting, by message name and then by the operation's stored
+   * name.
+   */
   readonly ends: Map<string, Map<string, Instant>>;
 }
 
@@ -59,13 +62,13 @@ export function receiverOf(execution: Execution): Receiver {
   };
 }
 
-/** A call whose condition is a message or its timeout, whichever came first. */
-export function receiveCall(
+/** An operation whose condition is a message or its timeout, whichever came first. */
+export function receiveOperation(
   receiver: Receiver,
   name: string,
   options = {} as ReceiveOptions,
-): Call {
-  checkCallName("call of receive", name, options);
+): Operation {
+  checkName("call of receive", name, options);
   const { key } = options;
   const stored = callName("message", name, key);
   const parse = messageParser(receiver.execution, name);
@@ -125,14 +128,14 @@ function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Co
     const at = ends.size === 0 ? NO_TIMEOUT : Math.max(...ends.values());
     return saveEntry(execution, { kind: "outcome", name: deadlineNameOf(name), value: "{}", at });
   };
-  const timeOut = async ({ end }: CallControl): Promise<undefined> => {
+  const timeOut = async ({ end }: OperationControl): Promise<undefined> => {
     await journal.save(stored, "{}", { position: end() });
     ends.delete(stored);
     return undefined;
   };
   const readOldest = (): Promise<Message | undefined> =>
     duringOutage(execution, () => waits.oldestUnread(execution.record, name));
-  const read = async ({ end }: CallControl): Promise<unknown> => {
+  const read = async ({ end }: OperationControl): Promise<unknown> => {
     const position = end();
     const message = await readOldest();
     // If the message is gone, another worker has taken the Job over, so make the write fail.
@@ -156,7 +159,8 @@ function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Co
     until,
     async check(poll) {
       const message = await checkedOldest(poll);
-      // A message that is already there when the call begins is in time, whatever its timestamp.
+      // A message that is already there when the operation begins is in time, whatever its
+      // timestamp.
       if (message && (message.sentAt < until || !hasWaited)) {
         return { at: Math.min(message.sentAt, until), rank: message.rank, run: read };
       }

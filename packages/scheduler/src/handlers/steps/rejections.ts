@@ -1,22 +1,26 @@
-// Finds the errors of calls that the handler has not handled. For an async function that nothing
-// awaits, only the runtime knows this, so this file listens for `unhandledRejection`.
+// Finds the errors of operations that the handler has not handled. For an async function that
+// nothing awaits, only the runtime knows this, so this file listens for `unhandledRejection`.
 
 import { causesOf } from "../../errors/thrown.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import type { Node } from "./promise-graph.ts";
-import { nextTurn } from "./unwinding.ts";
+import { nextIteration } from "./unwinding.ts";
 
 /** How long after its last error an execution is listened for. */
 const MAX_LISTENING_MS = 600_000;
 
 export interface Rejections {
-  /** Records an error that a call throws to the handler. `node` is the call's promise. */
+  /**
+   * Records an error that an operation throws to the handler. `node` is the operation's promise.
+   */
   add(error: unknown, node?: Node): void;
   /** Stops listening, and returns the errors that nothing has handled. */
   close(): Promise<readonly unknown[]>;
 }
 
-/** Maps the call errors of each execution to the unhandled rejections that they have caused. */
+/**
+ * Maps the operation errors of each execution to the unhandled rejections that they have caused.
+ */
 const executions = /* @__PURE__ */ new Map<Map<unknown, Node | undefined>, Map<object, unknown>>();
 
 export function rejectionsOf(): Rejections {
@@ -39,7 +43,7 @@ export function rejectionsOf(): Rejections {
     },
     async close() {
       if (errors.size === 0) return [];
-      await nextTurn();
+      await nextIteration();
       leave();
       const unused = [...errors].filter(([, node]) => node && !node.isUsed);
       return [...unused.map(([error]) => error), ...unhandled.values()];

@@ -6,40 +6,43 @@ import type { Origin, StoredCall } from "../../model/journal-entries.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import { storedName } from "../../model/stored-names.ts";
 import { fatal } from "../execution/errors.ts";
-import { callsIn, plainAwaitsIn, racesOf } from "./awaits.ts";
-import type { Call } from "./call.ts";
-import { type CallState, type PendingCall, pendingOf } from "./call-state.ts";
+import { operationsIn, plainAwaitsIn, racesOf } from "./awaits.ts";
 import type { Journal } from "./journal.ts";
+import type { Operation } from "./operation.ts";
 import type { Graph, Node } from "./promise-graph.ts";
+import { type PendingOperation, pendingOf, type StepsState } from "./state.ts";
 
 /** How long a replay waits for a timer: `factor` times as long as at first, plus a margin. */
 const TIMER = { factor: 1.25, slackMs: 1_000, racedMs: 10_000 };
 
-/** The `overtook` of a call that is made now. Undefined if no call outside a step is pending. */
-function overtakingOf({ outcomes, loop }: CallState): Origin["overtook"] {
+/**
+ * The `overtook` of an operation that is issued now. Undefined if no operation outside a step is
+ * pending.
+ */
+function overtakingOf({ outcomes, loop }: StepsState): Origin["overtook"] {
   const newest = [...outcomes.pending.values()].findLast(({ origin }) => !origin.isNested);
   const ms = Math.ceil(realTimers.now() - loop.startedAt);
-  return newest && { call: newest.call.stored, after: loop.lastHanded, ms };
+  return newest && { call: newest.operation.stored, after: loop.lastHanded, ms };
 }
 
-/** The name under which a timer's win is stored, like a call that has overtaken another. */
+/** The name under which a timer's win is stored, like an operation that has overtaken another. */
 const TIMER_WIN = "\ntimer";
 
 /**
- * Stores that a timer wins this race. Returns an error if a stored call has beaten it in an
+ * Stores that a timer wins this race. Returns an error if a stored operation has beaten it in an
  * earlier execution, as when the timer counts from a fixed time, or the journal loads slowly.
  */
-export async function noteTimerWin(state: CallState, race: Node): Promise<Error | undefined> {
+export async function noteTimerWin(state: StepsState, race: Node): Promise<Error | undefined> {
   const { outcomes, loop } = state;
-  const { unmade, indexes } = outcomes;
+  const { unissued, indexes } = outcomes;
   const overtook = overtakingOf(state);
   const losers = pendingOf(state).filter(({ node }) => racesOf(node, true).includes(race));
   loop.overtaking = overtook;
   const journal = await outcomes.loading?.catch(() => undefined);
-  const earlier = [...unmade].filter((one) => indexes.has(one.overtook?.call ?? ""));
-  for (const one of earlier) if (one.call === TIMER_WIN) unmade.delete(one);
-  const winner = losers.find(({ call }) => {
-    const entry = call.kind === "children" ? undefined : journal?.get(call.stored);
+  const earlier = [...unissued].filter((one) => indexes.has(one.overtook?.call ?? ""));
+  for (const one of earlier) if (one.call === TIMER_WIN) unissued.delete(one);
+  const winner = losers.find(({ operation }) => {
+    const entry = operation.kind === "children" ? undefined : journal?.get(operation.stored);
     return entry?.origin !== undefined && !entry.position.timing?.isIdle;
   });
   if (winner && earlier.length === 0) return raceError(winner, "won", "lose");
@@ -48,8 +51,8 @@ export async function noteTimerWin(state: CallState, race: Node): Promise<Error 
   return undefined;
 }
 
-/** Where in the handler's execution a call is made now. */
-export function originOf(state: CallState, isNested: boolean): Origin {
+/** Where in the handler's execution an operation is issued now. */
+export function originOf(state: StepsState, isNested: boolean): Origin {
   const { loop } = state;
   if (isNested) return { after: loop.lastHanded, isNested };
   const overtook = loop.overtaking ?? (loop.isReacting ? undefined : overtakingOf(state));
@@ -59,14 +62,14 @@ export function originOf(state: CallState, isNested: boolean): Origin {
 
 /**
  * Whether to hold back the outcome of `item`, because a timer or another promise outside any step
- * once led the handler to another call first. A replayed outcome is immediate, and would beat that
- * timer. If the other call is not made in time, it counts as removed by a deploy, unless a raced
- * timer is still pending: then the result is the error that fails the Job.
+ * once led the handler to another operation first. A replayed outcome is immediate, and would beat
+ * that timer. If the other operation is not issued in time, it counts as removed by a deploy,
+ * unless a raced timer is still pending: then the result is the error that fails the Job.
  */
-export function isOvertaken(state: CallState, item: PendingCall): boolean | Error {
+export function isOvertaken(state: StepsState, item: PendingOperation): boolean | Error {
   const { outcomes, loop, watcher } = state;
   if (loop.interrupted || state.phase !== "running") return false;
-  for (const stored of outcomes.unmade) {
+  for (const stored of outcomes.unissued) {
     const { overtook } = stored;
     const rival = overtook && outcomes.indexes.get(overtook.call);
     if (!overtook || rival === undefined || item.index > rival) continue;
@@ -74,9 +77,9 @@ export function isOvertaken(state: CallState, item: PendingCall): boolean | Erro
     if (!mayAwaitTimer(watcher.graph)) continue;
     const isRaced = plainAwaitsIn(watcher.graph).some((one) => one.isRaced);
     const limitMs = overtook.ms * TIMER.factor + (isRaced ? TIMER.racedMs : TIMER.slackMs);
-    if (realTimers.now() - item.madeAt < limitMs) return true;
+    if (realTimers.now() - item.issuedAt < limitMs) return true;
     if (isRaced) return raceError(item, "lost", "win");
-    outcomes.unmade.delete(stored);
+    outcomes.unissued.delete(stored);
   }
   return false;
 }
@@ -84,8 +87,8 @@ export function isOvertaken(state: CallState, item: PendingCall): boolean | Erro
 const mayAwaitTimer = ({ hasHooks, isComplete, pending }: Graph): boolean =>
   !hasHooks || !isComplete || [...pending.keys()].some(({ kind }) => kind === "plain");
 
-function raceError({ call }: PendingCall, before: string, now: string): Error {
-  const what = `${quote(call.name)} has ${before} a race against a promise outside any step`;
+function raceError({ operation }: PendingOperation, before: string, now: string): Error {
+  const what = `${quote(operation.name)} has ${before} a race against a promise outside any step`;
   const fix = "give the step timeoutSeconds, or race it against a delayed step";
   // The error is not permanent, because the cause may be a slow moment.
   return fatal(new Error(`${what}, and would now ${now} it: ${fix}`));
@@ -95,21 +98,21 @@ function raceError({ call }: PendingCall, before: string, now: string): Error {
  * The error for a handler that has left its stored path after it asked a stored error for something
  * that the copy may lack. Without that, another path is attributed to a deploy.
  */
-export function detourOf({ outcomes, loop }: CallState): Error | undefined {
+export function detourOf({ outcomes, loop }: StepsState): Error | undefined {
   const suspect = outcomes.failures?.suspect();
   const isSkipped = ({ after }: StoredCall): boolean =>
     after >= (suspect?.order ?? Infinity) && after <= loop.lastHanded;
-  return suspect && [...outcomes.unmade].some(isSkipped) ? suspect.error : undefined;
+  return suspect && [...outcomes.unissued].some(isSkipped) ? suspect.error : undefined;
 }
 
 /**
- * Whether a stored entry names another call as the winner of the race. A journal of the format
+ * Whether a stored entry names another operation as the winner of the race. A journal of the format
  * c91b7496 has such an entry for each `Promise.race` of waits, instead of the order of outcomes.
  */
-export function hasLostRace(journal: Journal, race: Node, call: Call): boolean {
-  const waits = race.kind === "race" ? callsIn(race).filter((one) => one.kind !== "step") : [];
-  if (waits.length < 2 || !waits.includes(call)) return false;
+export function hasLostRace(journal: Journal, race: Node, operation: Operation): boolean {
+  const waits = race.kind === "race" ? operationsIn(race).filter((one) => one.kind !== "step") : [];
+  if (waits.length < 2 || !waits.includes(operation)) return false;
   const name = storedName("race", ...waits.map(({ name, key = "" }) => `${name}\n${key}`));
-  const index = waits.indexOf(call);
+  const index = waits.indexOf(operation);
   return (journal.get(name)?.value ?? index) !== index;
 }

@@ -1,129 +1,135 @@
-import { type Check, type Instant, mapOf, quote } from "@mesh/input";
-import { backoffLimitOf, checkUnusedDelays, shapesOfRetries } from "@mesh/jobs/internal";
-import { PermanentError } from "../../errors/errors.ts";
-import { decodeValue } from "../../model/encoder.ts";
-import type { StepContext, StepOptions } from "../../model/handler.ts";
-import { callName, type Entry, withLosses } from "../../model/journal-entries.ts";
-import { decodeOutcome, encodeOutcome } from "../../model/values.ts";
-import { duration, oneStart, startAtOf } from "../../validation/durations.ts";
-import { anyValue, check } from "../../validation/input.ts";
-import { fatal, SNOOZE } from "../execution/errors.ts";
-import { currentTime } from "../execution/outage.ts";
-import { type Call, type Condition, checkCallName, RANK, type Ready } from "./call.ts";
-import type { CallState } from "./call-state.ts";
-import { dueTime } from "./journal.ts";
-import { retriesOf, runOnce, type StepStart } from "./tries.ts";
+// The entry point of this folder: `step`, `children` and `receive` for one execution of a handler.
 
-const MAX_STEP_BYTES = 8 * 2 ** 20;
+import { currentTask } from "@mesh/jobs";
+import { isInHandler, isInStep } from "../../model/handler-frame.ts";
+import { readJob } from "../../model/job-state.ts";
+import { inRegion, unseen } from "../../model/neutral-context.ts";
+import type { JobRecord } from "../../model/records.ts";
+import { isFatal, SNOOZE } from "../execution/errors.ts";
+import type { Execution, Steps } from "../execution/execution.ts";
+import { warn } from "../execution/warnings.ts";
+import { childrenOperation, childWaitsOf } from "./children.ts";
+import { close } from "./close.ts";
+import { fail, NOT_WATCHED, newLoop, suspend } from "./loop.ts";
+import type { Operation } from "./operation.ts";
+import { begin } from "./perform.ts";
+import type { Watcher } from "./promise-graph.ts";
+import { receiveOperation, receiverOf } from "./receive.ts";
+import { rejectionsOf } from "./rejections.ts";
+import { noteTimerWin } from "./replay.ts";
+import { mayNeedHooks, type StepsState } from "./state.ts";
+import { stepOperation } from "./step.ts";
+import { followUnwinding, handled, markHandled } from "./unwinding.ts";
+import { type Allowance, watchWithHooks } from "./with-hooks.ts";
+import { watchWithoutHooks } from "./without-hooks.ts";
 
-/** The call for `step`. It runs `body` when that is due: after a delay, and after each backoff. */
-export function stepCall(
-  { execution }: CallState,
-  name: string,
-  body: (context: StepContext) => unknown,
-  options: StepOptions = {},
-): Call {
-  checkCallName("step", name, options);
-  if (typeof body !== "function") {
-    throw new PermanentError(`the step ${quote(name)} needs a function, found ${quote(body)}`);
-  }
-  const { key, delaySeconds, startAt } = options;
-  const stored = callName("step", name, key);
-  const isImmediate = (delaySeconds ?? startAt) === undefined;
-  const subject = `the result of the step ${quote(name)}`;
-  const resultOf = ({ error, losses, origin, ...encoded }: Partial<Entry>): unknown => {
-    if (error === undefined) return decodeValue(withLosses(encoded, losses), subject);
-    const what = `the step ${quote(stored)} finished, but its result was not stored`;
-    const refusal = new PermanentError(`${what}: ${error}`);
-    // Up to format 8 a handler could catch this, and a Job that waits may have done so.
-    throw origin ? fatal(refusal) : refusal;
+export { nextIteration } from "./unwinding.ts";
+export { NOT_WATCHED };
+
+/**
+ * A handler that catches the snooze error this many times and calls again is in an endless loop.
+ */
+const MAX_CAUGHT_SNOOZES = 200;
+const AFTER_RETURN = "a step or a wait was called after the handler had returned: await it";
+
+/**
+ * For each handler, how many more promises are tracked with promise hooks. Hooks slow the whole
+ * process, so they stay on only for a handler that has used a wait.
+ */
+const allowances = /* @__PURE__ */ new WeakMap<object, Allowance>();
+
+/** The two trackers of promises. A test on Node.js replaces the first, to run the second. */
+export const watchers = { withHooks: watchWithHooks, withoutHooks: watchWithoutHooks };
+
+/** Creates the tracker of promises for one execution of `handler`, the user's own function. */
+export function watcherOf(handler: object, record: JobRecord): Watcher {
+  const allowance = allowances.get(handler) ?? { promises: 10_000 };
+  allowances.set(handler, allowance);
+  if (hasWaited(record)) allowance.promises = Infinity;
+  return watchers.withHooks(allowance) ?? watchers.withoutHooks();
+}
+
+/**
+ * Whether the Job was last snoozed for a wait: children, a message or a delayed step. The handler's
+ * own `snooze` is told apart by its count, and a rate limit by its reason.
+ */
+function hasWaited(record: JobRecord): boolean {
+  if (record.history === undefined) return false;
+  const state = readJob(record);
+  const { waits, count, reason } = state.job.snooze ?? {};
+  const isDelayed = currentTask(state).snoozedAt !== undefined && !count && !reason;
+  return waits !== undefined || isDelayed || reason === NOT_WATCHED;
+}
+
+export function createSteps(execution: Execution, endAsSnoozed: () => void): Steps {
+  const watcher = execution.watcher as Watcher;
+  const hasHandlerEnded = ["succeeded", "failed"].includes(execution.handlerStatus);
+  const state: StepsState = {
+    execution,
+    watcher,
+    endAsSnoozed,
+    outcomes: {
+      pending: new Map(),
+      issued: new Map(),
+      indexes: new Map(),
+      unissued: new Set(),
+      rejections: rejectionsOf(),
+      count: 0,
+      lastOrder: 0,
+      storedOrder: 0,
+    },
+    loop: newLoop(execution.record.history === undefined),
+    phase: hasHandlerEnded ? "closed" : "running",
+  };
+  const { outcomes, loop } = state;
+  const [childWaits, receiver] = [childWaitsOf(execution), receiverOf(execution)];
+  watcher.graph.onPlainWin = (race) =>
+    void unseen(() =>
+      inRegion(undefined, () =>
+        noteTimerWin(state, race).then((error) => error && fail(state, error)),
+      ),
+    );
+  let refusals = 0;
+  const refuse = (): Promise<never> => {
+    markHandled(watcher.graph);
+    if (!watcher.graph.isComplete || state.phase === "closed") followUnwinding();
+    // A step that gets this error has no outcome of its own, and any running one may be the caller.
+    for (const [item, awaitsOperation] of (isInStep() && loop.interrupted) || [])
+      if (awaitsOperation === "no") loop.interrupted?.set(item, "unknown");
+    const error = isFatal(outcomes.late?.error) ? outcomes.late?.error : SNOOZE;
+    if (++refusals <= MAX_CAUGHT_SNOOZES) return handled(Promise.reject(error));
+    endAsSnoozed();
+    return new Promise(() => {});
+  };
+  const issue = (create: () => Operation): Promise<never> => {
+    if (execution.handlerStatus === "succeeded") warn(execution, "stepNotAwaited", AFTER_RETURN);
+    // A function that the handler does not await may have lost a race, which only hooks can tell.
+    if (mayNeedHooks(state) && !isInHandler()) {
+      watcher.open();
+      if (!watcher.graph.isComplete) suspend(state);
+    }
+    if (loop.interrupted) return refuse();
+    try {
+      return begin(state, create()) as Promise<never>;
+    } catch (error) {
+      if (state.phase === "closing" && state.hasReturned) {
+        // A race that has settled ignores its loser's error. Any other unhandled one fails the Job.
+        outcomes.rejections.add(error);
+        return Promise.reject(error);
+      }
+      if (state.phase === "closing" || state.phase === "closed") followUnwinding();
+      else fail(state, error);
+      return handled(Promise.reject(error));
+    }
   };
   return {
-    kind: "step",
-    name,
-    key,
-    stored,
-    mayWait: !isImmediate || hasRetries(options),
-    isImmediate,
-    async open(journal) {
-      const entry = journal.get(stored);
-      if (entry) return { position: entry.position, read: () => resultOf(entry) };
-      checkOptions(name, options, [optionsShape, usesAllDelays]);
-      const tries = hasRetries(options)
-        ? retriesOf(execution, journal, stored, options)
-        : undefined;
-      const run: Ready["run"] = async (control) => {
-        let value: unknown;
-        try {
-          value = await runOnce(execution, control, { name, body, options });
-        } catch (error) {
-          const next = tries && control.isOwnFailure(error) && (await tries.countFailure(error));
-          if (!next) throw error;
-          return control.retry(error, whenDue(next, run));
-        }
-        if (value === SNOOZE) throw value;
-        const encoded = encodeOutcome(value, { maxBytes: MAX_STEP_BYTES, allowsLosses: true });
-        const json = journal.admitResult(encoded);
-        const fields = { position: control.end() };
-        // After `complete`, store no step: the handler's transaction decides whether this work
-        // counts.
-        if (!execution.completing) await journal.save(stored, json, fields);
-        return resultOf(decodeOutcome(json));
-      };
-      if (tries?.next) return whenDue(tries.next, run);
-      const now = await currentTime(execution);
-      const due = dueTime(journal, stored, now, () => requestedStart(name, options, now));
-      // Only a step without a delay runs at once. An overdue one is still checked, so it can lose a
-      // race.
-      return due.isNew && isImmediate ? { run } : { ...whenDue(due, run), persist: due.persist };
-    },
+    step: (name, body, options) => issue(() => stepOperation(state, name, body, options)),
+    children: (name, jobs, options) =>
+      issue(() => childrenOperation(childWaits, name, jobs as never, options)),
+    receive: (name, options) => issue(() => receiveOperation(receiver, name, options)),
+    isSuspended: () => loop.interrupted !== undefined,
+    refuse,
+    hasSnoozed: () => outcomes.hasSnoozed || loop.suspendedFor !== undefined,
+    close: (failure) => close(state, failure),
   };
 }
-
-const whenDue = ({ at, since, isRetry = false }: StepStart, run: Ready["run"]): Condition => ({
-  since,
-  until: at,
-  isRetry,
-  check: async (poll) => (at <= poll.now ? { at, rank: RANK.first, run } : { until: at }),
-});
-
-const hasRetries = (options: StepOptions): boolean => backoffLimitOf(options) > 0;
-
-const { backoffLimit, backoff } = /* @__PURE__ */ shapesOfRetries();
-const optionsShape = /* @__PURE__ */ mapOf(
-  {},
-  {
-    key: anyValue,
-    delaySeconds: anyValue,
-    startAt: anyValue,
-    timeoutSeconds: duration,
-    backoffLimit,
-    backoff,
-  },
-);
-const usesAllDelays: Check = (options, pointer, problems) => {
-  const problem = checkUnusedDelays(options as StepOptions);
-  if (problem) problems.push({ ...problem, pointer: `${pointer}${problem.pointer}` });
-};
-const delayShape = /* @__PURE__ */ mapOf({}, { delaySeconds: duration }, { open: true });
-
-/** When a step that is reached for the first time may start. Throws for invalid options. */
-function requestedStart(name: string, options: StepOptions, now: Instant): Instant {
-  checkOptions(name, options, [delayShape, oneStart]);
-  try {
-    return startAtOf(options, now) ?? now;
-  } catch (error) {
-    throw cannotStart(name, error);
-  }
-}
-
-function checkOptions(name: string, options: StepOptions, shapes: readonly Check[]): void {
-  try {
-    for (const shape of shapes) check({ options }, mapOf({ options: shape }), "invalid options");
-  } catch (error) {
-    throw cannotStart(name, error);
-  }
-}
-
-const cannotStart = (name: string, error: unknown): Error =>
-  new PermanentError(`the step ${quote(name)} cannot start: ${(error as Error).message}`);

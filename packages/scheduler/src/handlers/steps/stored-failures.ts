@@ -1,5 +1,5 @@
-// The stored format of the errors that a handler's calls have thrown: a numbered series of journal
-// entries, each of which adds failures and forgets earlier ones.
+// The stored format of the errors that a handler's operations have thrown: a numbered series of
+// journal entries, each of which adds failures and forgets earlier ones.
 
 import { isCurrentRound, type Round } from "@mesh/jobs/internal";
 import type { WorkState } from "../../model/job-state.ts";
@@ -10,9 +10,9 @@ import type { Encoded } from "./replayed-error.ts";
 /** One journal entry, with the failures that were new when it was written. */
 interface Segment extends Round {
   readonly failures: readonly Failure[];
-  /** The sequence numbers of earlier failures whose calls run again. */
+  /** The sequence numbers of earlier failures whose operations run again. */
   readonly forgotten?: readonly number[];
-  /** What has overtaken a call in this round, and has no entry of its own. */
+  /** What has overtaken an operation in this round, and has no entry of its own. */
   readonly overtakers?: readonly Overtaker[];
 }
 
@@ -21,11 +21,11 @@ export type Overtaker = Origin & { readonly call: string };
 export interface Failure {
   readonly stored: string;
   readonly name?: string;
-  /** Which call with this name failed, from 0. A handler may repeat a failed call. */
+  /** Which operation with this name failed, from 0. A handler may repeat a failed operation. */
   readonly repeat: number;
   readonly position: Position;
   readonly origin?: Origin;
-  /** False for a call from inside a step's function, which a replay may never make again. */
+  /** False for an operation from inside a step's function, which a replay may never issue again. */
   readonly isOuter?: boolean;
   readonly error: Encoded;
   /** In format 8, for an error that was not copied: `flaw` names its class. */

@@ -13,8 +13,8 @@ import { fatal } from "../execution/errors.ts";
 import { type Execution, signalOf, stateOf } from "../execution/execution.ts";
 import { currentTime } from "../execution/outage.ts";
 import { retryAfterMsOf } from "../execution/retry-after.ts";
-import type { CallControl } from "./call.ts";
-import type { CallJournal } from "./journal.ts";
+import type { OperationJournal } from "./journal.ts";
+import type { OperationControl } from "./operation.ts";
 
 /** How many failed tries of a step are kept to be shown, and how much of each error. */
 const KEPT = { tries: 10, bytes: 500 };
@@ -35,7 +35,7 @@ interface Step {
 /** Runs the function of a step. Only one with a timeout gets an argument. */
 export async function runOnce(
   execution: Execution,
-  control: CallControl,
+  control: OperationControl,
   { name, body, options: { timeoutSeconds } }: Step,
 ): Promise<unknown> {
   if (timeoutSeconds === undefined) return control.enter(body as () => unknown);
@@ -47,7 +47,7 @@ export async function runOnce(
   return control.enter(() => body({ signal }), timeout.signal).finally(cancel);
 }
 
-/** The retries of one call of a step. */
+/** The retries of one call of `step`. */
 export interface Retries {
   /** The retry that an earlier execution has left waiting. */
   readonly next: StepStart | undefined;
@@ -57,7 +57,7 @@ export interface Retries {
 
 export function retriesOf(
   execution: Execution,
-  journal: CallJournal,
+  journal: OperationJournal,
   step: string,
   { backoff, backoffLimit }: StepOptions,
 ): Retries {
@@ -94,10 +94,15 @@ export function retriesOf(
 }
 
 /**
- * The tries that count towards this call. A step that has used up its tries starts afresh when it
- * runs again, unless its error was lost with a worker: then only its last try is repeated.
+ * The tries that count towards this operation. A step that has used up its tries starts afresh when
+ * it runs again, unless its error was lost with a worker: then only its last try is repeated.
  */
-function triesSoFar(execution: Execution, journal: CallJournal, step: string, name: string): Tries {
+function triesSoFar(
+  execution: Execution,
+  journal: OperationJournal,
+  step: string,
+  name: string,
+): Tries {
   const { repeat } = journal;
   const { value, restartCount = 0, snoozes = 0 } = journal.get(name) ?? {};
   const stored = value as Tries | undefined;

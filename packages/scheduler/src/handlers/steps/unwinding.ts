@@ -1,8 +1,8 @@
-// A suspension, an abort or an invalid call rejects every async function that awaits the call. An
+// A suspension, an abort or an invalid operation rejects every async function that awaits it. An
 // unhandled rejection would end the process, so this file marks those promises as handled.
 
 import { running, unseen } from "../../model/neutral-context.ts";
-import { realTimers, nextTurn as realTurn } from "../../model/real-timers.ts";
+import { realTimers, nextTurn as yieldToIo } from "../../model/real-timers.ts";
 import type { Graph } from "./promise-graph.ts";
 import { tryHooks } from "./promise-hooks.ts";
 
@@ -24,7 +24,7 @@ export function markHandled({ pending }: Graph): void {
  * The pending promises that were created while a thrown error unwinds, as by `await` in `finally`.
  */
 const followed = /* @__PURE__ */ new Set<object>();
-const turns = /* @__PURE__ */ new WeakSet<object>();
+const iterations = /* @__PURE__ */ new WeakSet<object>();
 /** The promises without a parent that were created since the last `followUnwinding`. */
 let newer = /* @__PURE__ */ new WeakSet<object>();
 /**
@@ -38,12 +38,13 @@ let timer: ReturnType<typeof setTimeout> | undefined;
 export const isUnwinding = (): boolean => older !== undefined;
 
 /**
- * Resolves in the next turn of the event loop. Code after it does not count as unwinding an error.
+ * Resolves in the next iteration of the event loop. Code after it does not count as unwinding an
+ * error.
  */
-export function nextTurn(): Promise<void> {
-  const turn = unseen(realTurn);
-  turns.add(turn);
-  return turn;
+export function nextIteration(): Promise<void> {
+  const iteration = unseen(yieldToIo);
+  iterations.add(iteration);
+  return iteration;
 }
 
 /**
@@ -55,7 +56,7 @@ export function followUnwinding(): void {
   stopHooks ??= tryHooks({
     init(promise, parent) {
       if (!parent || running.isUnseen) newer.add(promise);
-      else if (older && !turns.has(parent)) followed.add(promise);
+      else if (older && !iterations.has(parent)) followed.add(promise);
     },
     before: (promise) => void (followed.delete(promise) && collect()),
     settled(promise) {

@@ -1,11 +1,11 @@
 // Builds the promise graph from V8's promise hooks. V8 reports each new promise with the one that
 // it follows, and the stack says whether an `await`, a `then` or a combinator has made it.
 
-import { inScope, running, unseen } from "../../model/neutral-context.ts";
+import { inRegion, running, unseen } from "../../model/neutral-context.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import { hasLost, isBranch, isRace, useOf } from "./awaits.ts";
-import type { Graph, Node, Scope, Watcher } from "./promise-graph.ts";
-import { link, newNode, newScope, unlink } from "./promise-graph.ts";
+import type { Graph, Node, Region, Watcher } from "./promise-graph.ts";
+import { link, newNode, newRegion, unlink } from "./promise-graph.ts";
 import { hasUsableHooks, makersOf, tryHooks } from "./promise-hooks.ts";
 
 const COMBINATOR = /^(race|any|all|allSettled)$/;
@@ -14,11 +14,11 @@ const COMBINATOR = /^(race|any|all|allSettled)$/;
  * handler's last step or wait began, unless the outcome of a pending one is still needed.
  */
 const MAX_STRETCH = 2_000;
-/** How deep in the stack the async function that has made a call is looked for. */
+/** How deep in the stack the async function that has issued an operation is looked for. */
 const CALLER_FRAMES = 12;
 const PROMISES_PER_CHARGE = 100;
 /** The least that one execution takes from its handler's allowance of tracked promises. */
-const LEAST_PER_RUN = 500;
+const LEAST_PER_EXECUTION = 500;
 
 /**
  * How many more promises the process may create while a handler is tracked with hooks. It becomes
@@ -31,34 +31,35 @@ export interface Allowance {
 interface HookedGraph extends Graph {
   isOpen: boolean;
   readonly allowance: Allowance;
-  root?: Scope;
+  root?: Region;
   /**
-   * The scope that is assumed for code after a call, in an async function that began before
-   * tracking. No hook reports where that code ends, so some promises in this scope may belong to
+   * The region that is assumed for code after an operation, in an async function that began before
+   * tracking. No hook reports where that code ends, so some promises in this region may belong to
    * other code.
    */
-  presumed?: Scope;
+  presumed?: Region;
   /**
    * The last few combinators (`race`, `all` and the like), newest first. Only `recent[0]` gets new
    * members. The others are kept so that `recent[0]` can be dropped if it was misidentified.
    */
   recent: Node[];
   reactions: number;
-  endedCalls: number;
+  endedOperations: number;
   stacksLeft: number;
-  /** True from the end of a call until the microtasks that follow from it have run. */
+  /** True from the end of an operation until the microtasks that follow from it have run. */
   isHandingOver: boolean;
   /**
-   * Whether the running code was resumed by a plain promise, such as a timer, and not by a call.
+   * Whether the running code was resumed by a plain promise, such as a timer, and not by an
+   * operation.
    */
   isAfterPlain: boolean;
 }
 
 interface HookedNode extends Node {
   readonly graph: HookedGraph;
-  /** `reactions` and `endedCalls` are the graph's counters at the creation of this promise. */
+  /** `reactions` and `endedOperations` are the graph's counters at the creation of this promise. */
   reactions?: number;
-  endedCalls?: number;
+  endedOperations?: number;
   /** Identifies the code that has called `then` or `new Promise`. */
   site?: string;
   /** Identifies the function in which the promise was created. */
@@ -67,9 +68,11 @@ interface HookedNode extends Node {
   hasForeignSource?: boolean;
 }
 
-/** The property that holds a promise's node or scope. A `WeakMap` would be several times slower. */
+/**
+ * The property that holds a promise's node or region. A `WeakMap` would be several times slower.
+ */
 const TAG = /* @__PURE__ */ Symbol("mesh");
-type Tagged = Promise<unknown> & { [TAG]?: HookedNode | Scope | undefined };
+type Tagged = Promise<unknown> & { [TAG]?: HookedNode | Region | undefined };
 const openGraphs = /* @__PURE__ */ new Set<HookedGraph>();
 let promisesSeen = 0;
 let stopHooks: (() => void) | undefined;
@@ -84,7 +87,7 @@ const started: HookedNode[] = [];
  */
 export function watchWithHooks(allowance: Allowance): Watcher | undefined {
   if (!hasUsableHooks()) return undefined;
-  const left = allowance.promises - LEAST_PER_RUN;
+  const left = allowance.promises - LEAST_PER_EXECUTION;
   const graph: HookedGraph = {
     hasHooks: true,
     isComplete: allowance.promises > 0,
@@ -94,36 +97,41 @@ export function watchWithHooks(allowance: Allowance): Watcher | undefined {
     allowance,
     recent: [],
     reactions: 0,
-    endedCalls: 0,
+    endedOperations: 0,
     stacksLeft: MAX_STRETCH,
     isHandingOver: false,
     isAfterPlain: false,
   };
-  graph.root = newScope(graph, false);
-  graph.presumed = newScope(graph, false);
+  graph.root = newRegion(graph, false);
+  graph.presumed = newRegion(graph, false);
   if (graph.isComplete) startWatching(graph);
   let isClosed = false;
-  const currentScope = (): Scope | undefined =>
-    (running.scope as Scope | undefined)?.graph === graph ? (running.scope as Scope) : undefined;
+  const currentRegion = (): Region | undefined =>
+    (running.region as Region | undefined)?.graph === graph
+      ? (running.region as Region)
+      : undefined;
   return {
     graph,
-    enter: (run, scope) => inScope(scope ?? graph.root, run),
-    currentScope,
+    enter: (run, region) => inRegion(region ?? graph.root, run),
+    currentRegion,
     open() {
       allowance.promises = Infinity;
       return !isClosed && !graph.isOpen && startWatching(graph);
     },
-    add(call, promise: Tagged) {
-      const node = Object.assign(newNode("call", graph, undefined, promise), { call, graph });
+    add(operation, promise: Tagged) {
+      const node = Object.assign(newNode("operation", graph, undefined, promise), {
+        operation,
+        graph,
+      });
       promise[TAG] = node;
-      Object.setPrototypeOf(promise, CALL_PROMISE);
+      Object.setPrototypeOf(promise, OPERATION_PROMISE);
       if (!graph.isOpen) return node;
       graph.stacksLeft = MAX_STRETCH;
       node.owner = innermostOf(makersOf(this.add, CALLER_FRAMES));
-      const scope = currentScope();
-      if (scope) scope.isDetailed ||= call.mayWait;
-      // No reset is needed here: the hooks clear this scope by the call's first microtask.
-      else if (!graph.isComplete) running.scope = graph.presumed;
+      const region = currentRegion();
+      if (region) region.isDetailed ||= operation.mayWait;
+      // No reset is needed here: the hooks clear this region by the operation's first microtask.
+      else if (!graph.isComplete) running.region = graph.presumed;
       return node;
     },
     close() {
@@ -159,17 +167,17 @@ function charge(): void {
     one.promises -= PROMISES_PER_CHARGE;
   for (const graph of [...openGraphs].filter(({ allowance }) => allowance.promises <= 0)) {
     // Clear what steps are blocked on, because without hooks nothing would report its end.
-    for (const { scope } of graph.pending.keys()) scope?.blockers.clear();
+    for (const { region } of graph.pending.keys()) region?.blockers.clear();
     stopWatching(graph);
     Object.assign(graph, { isComplete: false, decided: [], recent: [] });
   }
 }
 
 /**
- * The prototype of a call's promise. `await` and `then` read `constructor`, so this getter detects
- * their use while the hooks are off.
+ * The prototype of an operation's promise. `await` and `then` read `constructor`, so this getter
+ * detects their use while the hooks are off.
  */
-const CALL_PROMISE: object = /* @__PURE__ */ Object.create(Promise.prototype, {
+const OPERATION_PROMISE: object = /* @__PURE__ */ Object.create(Promise.prototype, {
   constructor: { get: noteUse },
 });
 
@@ -186,7 +194,7 @@ function noteUse(this: Tagged): PromiseConstructor {
 const siteOf = (frame: NodeJS.CallSite | undefined): string =>
   `${frame?.getFileName()}:${frame?.getLineNumber()}:${frame?.getColumnNumber()}`;
 
-const nodeIn = (tag: HookedNode | Scope | undefined): HookedNode | undefined =>
+const nodeIn = (tag: HookedNode | Region | undefined): HookedNode | undefined =>
   tag && "kind" in tag ? tag : undefined;
 
 const HOOKS = { init, before, after, settled };
@@ -194,31 +202,31 @@ const HOOKS = { init, before, after, settled };
 function init(promise: Tagged, parent: Tagged | undefined): void {
   if (running.isUnseen) return;
   // Deduct the promises from the allowances in a separate microtask: if `charge` stopped the hooks
-  // here, the current scope would never be reset.
+  // here, the current region would never be reset.
   if (++promisesSeen % PROMISES_PER_CHARGE === 0) unseen(() => Promise.resolve().then(charge));
-  const scope = running.scope as Scope | undefined;
+  const region = running.region as Region | undefined;
   const tag = parent?.[TAG];
   const known = nodeIn(tag);
   // Ignore a parent from another Job's graph. Two Jobs can await one promise, such as a
   // connection's.
-  const source = known?.graph.isOpen && known.graph === (scope ?? known).graph ? known : undefined;
-  const graph = (source ?? scope)?.graph as HookedGraph | undefined;
+  const source = known?.graph.isOpen && known.graph === (region ?? known).graph ? known : undefined;
+  const graph = (source ?? region)?.graph as HookedGraph | undefined;
   if (!graph?.isOpen) return;
-  const isDetailed = scope?.isDetailed !== false || (source && source.scope !== scope);
+  const isDetailed = region?.isDetailed !== false || (source && source.region !== region);
   // With an incomplete graph, a step's await of an unknown promise may depend on a wait, so record
   // it.
-  const mayBlock = !graph.isComplete && scope?.isStep && parent && (!tag || tag === graph.root);
-  promise[TAG] = scope;
+  const mayBlock = !graph.isComplete && region?.isStep && parent && (!tag || tag === graph.root);
+  promise[TAG] = region;
   if (!isDetailed && !mayBlock) return;
 
-  const node = newNode("function", graph, scope, promise) as HookedNode;
+  const node = newNode("function", graph, region, promise) as HookedNode;
   promise[TAG] = node;
   node.reactions = graph.reactions;
-  node.endedCalls = graph.endedCalls;
+  node.endedOperations = graph.endedOperations;
   const hasStack = Boolean(
     isDetailed && (needsStack(graph) || (parent && current?.actsAsAwait && current.owner)),
   );
-  node.isCertain = hasStack && scope !== graph.presumed;
+  node.isCertain = hasStack && region !== graph.presumed;
   const frames = hasStack ? makersOf(init) : [];
   const builtIns = frames.map((frame) => (frame.getLineNumber() ? "" : frame.getFunctionName()));
   const [maker = "", caller = ""] = builtIns.map((name) => name ?? "");
@@ -227,12 +235,12 @@ function init(promise: Tagged, parent: Tagged | undefined): void {
   // The engine itself calls `then` on a promise that an async function returns, with no user frame.
   const hasCaller = code !== undefined && !file.endsWith("/task_queues");
   // A promise that Node.js creates internally counts as plain, however it is chained.
-  if (hasCaller && file.startsWith("node:") && !source?.call) node.kind = "plain";
+  if (hasCaller && file.startsWith("node:") && !source?.operation) node.kind = "plain";
   else if (parent !== undefined) {
     node.kind = maker === "then" && hasCaller ? "then" : "await";
     // A parent promise that this step created without a node may belong to an async function that
-    // has since made a call, so do not take it for a plain promise, such as a timer.
-    react(node, source ?? foreignSource(node, scope?.isStep && tag === scope ? "then" : "plain"));
+    // has since issued an operation, so do not take it for a plain promise, such as a timer.
+    react(node, source ?? foreignSource(node, region?.isStep && tag === region ? "then" : "plain"));
     if (node.kind === "await" && hasStack) own(node, hasCaller ? code : undefined);
     else if (maker === "then" && COMBINATOR.test(caller)) join(node);
     else if (node.kind === "then" && caller === "") wrap(node, frames.slice(1));
@@ -271,23 +279,26 @@ function own(reaction: HookedNode, frame: NodeJS.CallSite | undefined): void {
   if (started.includes(owner as HookedNode)) started.length = started.indexOf(owner as HookedNode);
 }
 
-const pendingCalls = ({ pending }: Graph): readonly Node[] =>
-  [...pending.keys()].filter(({ kind }) => kind === "call");
+const pendingOperations = ({ pending }: Graph): readonly Node[] =>
+  [...pending.keys()].filter(({ kind }) => kind === "operation");
 
 /**
- * Whether to read the stack for a new promise. That continues while a call is still needed, because
- * any promise may then be an await in concurrent code.
+ * Whether to read the stack for a new promise. That continues while an operation is still needed,
+ * because any promise may then be an await in concurrent code.
  */
 function needsStack(graph: HookedGraph): boolean {
-  if (--graph.stacksLeft === 0 && pendingCalls(graph).some((call) => useOf(call) !== "dropped"))
+  if (
+    --graph.stacksLeft === 0 &&
+    pendingOperations(graph).some((node) => useOf(node) !== "dropped")
+  )
     graph.stacksLeft = MAX_STRETCH;
   return graph.stacksLeft > 0;
 }
 
 function foreignSource(reaction: HookedNode, kind: "then" | "plain"): HookedNode {
-  const { graph, scope } = reaction;
+  const { graph, region } = reaction;
   reaction.hasForeignSource = true;
-  const node = newNode(kind, graph, kind === "then" ? scope : undefined);
+  const node = newNode(kind, graph, kind === "then" ? region : undefined);
   return Object.assign(node, { graph, isCertain: graph.isComplete });
 }
 
@@ -311,12 +322,12 @@ function join(member: HookedNode): void {
   const [into] = graph.recent;
   // In a step whose promises are not all tracked, the combinator has no node, so treat this as an
   // await.
-  const isKnown = into !== undefined && into.scope === member.scope && !into.isSettled;
+  const isKnown = into !== undefined && into.region === member.region && !into.isSettled;
   Object.assign(member, isKnown ? { kind: "member", into } : { kind: "await" });
   if (isKnown) into.members?.push(member);
-  // Only hooks see all of a race that involves calls, so they stay on for its handler.
-  const isOuterRace = isKnown && isRace(into) && !into.scope?.isStep;
-  if (isOuterRace && pendingCalls(graph).length > 0) graph.allowance.promises = Infinity;
+  // Only hooks see all of a race that involves operations, so they stay on for its handler.
+  const isOuterRace = isKnown && isRace(into) && !into.region?.isStep;
+  if (isOuterRace && pendingOperations(graph).length > 0) graph.allowance.promises = Infinity;
 }
 
 /**
@@ -346,22 +357,22 @@ function before(promise: Tagged): void {
   const tag = promise[TAG];
   current = nodeIn(tag);
   started.length = 0;
-  running.scope = current ? current.scope : tag;
+  running.region = current ? current.region : tag;
   if (current === undefined) return;
   const { source, graph } = current;
   endReaction(current);
-  // Code that resumes because a call has ended certainly belongs to the handler.
-  if (current.scope === graph.presumed)
-    running.scope = graph.isHandingOver ? graph.root : undefined;
+  // Code that resumes because an operation has ended certainly belongs to the handler.
+  if (current.region === graph.presumed)
+    running.region = graph.isHandingOver ? graph.root : undefined;
   if (source?.kind === "plain" && !graph.isHandingOver) graph.isAfterPlain = true;
   // A callback for a promise without a source means that it was resolved with another promise.
   if (source === undefined && current.kind === "plain") current.kind = "function";
-  current.call = undefined;
+  current.operation = undefined;
   if (current.kind === "await") graph.pending.delete(current);
 }
 
 function after(): void {
-  running.scope = undefined;
+  running.region = undefined;
   current = undefined;
 }
 
@@ -374,21 +385,25 @@ function settled(promise: Tagged): void {
   node.isSettled = true;
   graph.pending.delete(node);
   endReaction(node);
-  if (node.kind === "call") {
-    graph.endedCalls += 1;
+  if (node.kind === "operation") {
+    graph.endedOperations += 1;
     Object.assign(graph, { isAfterPlain: false, isHandingOver: true });
     realTimers.nextTick(() => Object.assign(graph, { isHandingOver: false }));
   }
   if (members?.some(({ source }) => source)) graph.decided.push(node);
 }
 
-/** Whether a plain promise is deciding this race against a call, or a function that makes calls. */
+/**
+ * Whether a plain promise is deciding this race against an operation, or a function that issues
+ * operations.
+ */
 function isWonByPlain(race: HookedNode): boolean {
   const { graph, members = [] } = race;
-  if (!isRace(race) || !graph.isAfterPlain || race.scope?.isStep) return false;
+  if (!isRace(race) || !graph.isAfterPlain || race.region?.isStep) return false;
   if (!members.some(({ source }) => source)) return false;
-  const mayHaveCalls = race.endedCalls !== graph.endedCalls || pendingCalls(graph).length > 0;
-  return members.some(({ call }) => call) || (mayHaveCalls && isBranch(race));
+  const mayHaveOperations =
+    race.endedOperations !== graph.endedOperations || pendingOperations(graph).length > 0;
+  return members.some(({ operation }) => operation) || (mayHaveOperations && isBranch(race));
 }
 
 function endReaction(reaction: HookedNode): void {

@@ -1,24 +1,24 @@
-// Builds the promise graph on Bun and Deno, which have no promise hooks. The promise of a call
-// detects its own use: `await` reads its `constructor`, and a combinator passes built-in functions
-// to its `then`. Which of those functions the members share tells the kind of combinator.
+// Builds the promise graph on Bun and Deno, which have no promise hooks. The promise of an
+// operation detects its own use: `await` reads its `constructor`, and a combinator passes built-in
+// functions to its `then`. Which of those functions the members share tells the kind of combinator.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { running, unseen } from "../../model/neutral-context.ts";
-import type { Combinator, Graph, Node, Scope, Watcher } from "./promise-graph.ts";
+import type { Combinator, Graph, Node, Region, Watcher } from "./promise-graph.ts";
 import { link, newNode, unlink } from "./promise-graph.ts";
 
-const steps = /* @__PURE__ */ new AsyncLocalStorage<Scope>();
+const steps = /* @__PURE__ */ new AsyncLocalStorage<Region>();
 const combinators = /* @__PURE__ */ new WeakMap<object, Node>();
 
 export function watchWithoutHooks(): Watcher {
   const graph: Graph = { isComplete: true, pending: new Map(), decided: [] };
   return {
     graph,
-    enter: (run, scope) => (scope ? steps.run(scope, run) : run()),
-    currentScope: () => steps.getStore(),
+    enter: (run, region) => (region ? steps.run(region, run) : run()),
+    currentRegion: () => steps.getStore(),
     open: () => false,
-    add(call, promise) {
-      const node = Object.assign(newNode("call", graph), { call });
+    add(operation, promise) {
+      const node = Object.assign(newNode("operation", graph), { operation });
       void observed(promise, node);
       return node;
     },

@@ -1,31 +1,31 @@
-// A *call* is a handler's use of `step`, `children` or `receive`. It has a name, may wait for a
-// condition, and ends with an outcome that is stored. `perform.ts` runs calls.
+// An *operation* is a handler's use of `step`, `children` or `receive`. It has a name, may wait for
+// a condition, and ends with an outcome that is stored. `perform.ts` runs operations.
 
 import { type Diagnostic, describeProblems, type Instant, mapOf } from "@mesh/input";
 import { PermanentError } from "../../errors/errors.ts";
 import type { Position } from "../../model/journal-entries.ts";
 import { keyName, satisfying } from "../../validation/input.ts";
 import type { Unmet } from "../execution/execution.ts";
-import type { CallJournal } from "./journal.ts";
+import type { OperationJournal } from "./journal.ts";
 
-export interface Call {
+export interface Operation {
   readonly kind: "step" | "children" | "message";
   readonly name: string;
   readonly key: string | undefined;
-  /** The name under which the call's outcome is stored. */
+  /** The name under which the operation's outcome is stored. */
   readonly stored: string;
-  /** Whether the call can make the Job wait. False for a step without a delay or retries. */
+  /** Whether the operation can make the Job wait. False for a step without a delay or retries. */
   readonly mayWait: boolean;
   /** Whether it is a step without a delay, whose first try starts as soon as it is reached. */
   readonly isImmediate?: boolean;
   /**
-   * Looks the call up in the journal. Returns its stored outcome, the work to run now, or the
+   * Looks the operation up in the journal. Returns its stored outcome, the work to run now, or the
    * condition to wait for. With `isHeld`, it has no effect until that condition is checked.
    */
-  open(journal: CallJournal, isHeld: boolean): Promise<Replayed | Ready | Condition>;
+  open(journal: OperationJournal, isHeld: boolean): Promise<Replayed | Ready | Condition>;
 }
 
-/** The stored outcome of a call from an earlier execution of the handler. */
+/** The stored outcome of an operation from an earlier execution of the handler. */
 export interface Replayed {
   readonly position: Position;
   /** Returns the result, or throws the error. */
@@ -34,29 +34,33 @@ export interface Replayed {
 
 export interface Ready {
   /** Does the work, stores its outcome and returns it. */
-  run(control: CallControl): Promise<unknown>;
+  run(control: OperationControl): Promise<unknown>;
 }
 
-/** The functions that a running call uses to run user code and to fix the order of its outcome. */
-export interface CallControl {
+/**
+ * The functions that a running operation uses to run user code and to fix the order of its outcome.
+ */
+export interface OperationControl {
   /**
    * Assigns the outcome its position among the Job's outcomes. Call it as soon as the outcome is
-   * certain. An error that is thrown earlier counts as the failure of the call.
+   * certain. An error that is thrown earlier counts as the failure of the operation.
    */
   end(): Position;
   /**
    * Runs the user's function of a step, and tracks what it awaits. Once `timeout` aborts, it
-   * rejects with that reason. A function with a timeout may make no call.
+   * rejects with that reason. A function with a timeout may issue no operation.
    */
   enter(run: () => unknown, timeout?: AbortSignal): Promise<unknown>;
   /** Whether an error of that function is its own, and not the end of the handler's execution. */
   isOwnFailure(error: unknown): boolean;
-  /** Continues the call after its function has failed with `error`, once the condition is met. */
+  /**
+   * Continues the operation after its function has failed with `error`, once the condition is met.
+   */
   retry(error: unknown, condition: Condition): Promise<unknown>;
 }
 
 export interface Condition {
-  /** When the call was first reached. */
+  /** When the operation was first reached. */
   readonly since: Instant;
   /** The latest time at which the condition is met, such as a timeout, if there is one. */
   readonly until?: Instant;
@@ -65,8 +69,8 @@ export interface Condition {
   /** Conditions that are checked together get the same `poll`, and can share a read. */
   check(poll: Poll): Promise<Met | Unmet>;
   /**
-   * Stores the due time or timeout of a waiting call, for later replays and for senders of
-   * messages. `endsAt` is when the call stops waiting, or `DROPPED`. `isKnown` is true if an
+   * Stores the due time or timeout of a waiting operation, for later replays and for senders of
+   * messages. `endsAt` is when the operation stops waiting, or `DROPPED`. `isKnown` is true if an
    * earlier execution of the handler has reached the same point.
    */
   persist?(endsAt: Instant, isKnown: boolean): Promise<void>;
@@ -109,8 +113,8 @@ const keyShape = /* @__PURE__ */ mapOf(
   { open: true },
 );
 
-/** Validates only a call's name and `key`, which is all that is needed to replay a stored call. */
-export function checkCallName(what: string, name: unknown, options: unknown): void {
+/** Validates only an operation's name and `key`, which is all that a replay needs. */
+export function checkName(what: string, name: unknown, options: unknown): void {
   const problems: Diagnostic[] = [];
   keyName(name, "/name", problems);
   keyShape(options, "/options", problems);

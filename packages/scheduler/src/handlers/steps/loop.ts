@@ -1,6 +1,6 @@
-// Decides when the calls of a handler end. The loop hands over one outcome at a time: first the
-// stored ones in their order, then new ones by the times of their conditions. When only conditions
-// are left, it suspends the handler. See docs/internals/waits.md.
+// Decides when the operations of a handler end. The loop hands over one outcome at a time: first
+// the stored ones in their order, then new ones by the times of their conditions. When only
+// conditions are left, it suspends the handler. See docs/internals/waits.md.
 
 import type { Instant } from "@mesh/input";
 import { isCurrentRound } from "@mesh/jobs/internal";
@@ -12,22 +12,37 @@ import { SNOOZE } from "../execution/errors.ts";
 import { stateOf, type Unmet } from "../execution/execution.ts";
 import { currentTime } from "../execution/outage.ts";
 import { warn } from "../execution/warnings.ts";
-import { awaitsCall, callsIn, hasLostBranch, plainAwaitsIn, racesOf, useOf } from "./awaits.ts";
-import { type Condition, DROPPED, type Met } from "./call.ts";
-import { type CallState, type Loop, type PendingCall, pendingOf, workingOf } from "./call-state.ts";
+import {
+  awaitsOperation,
+  hasLostBranch,
+  operationsIn,
+  plainAwaitsIn,
+  racesOf,
+  useOf,
+} from "./awaits.ts";
 import type { Journal } from "./journal.ts";
+import { type Condition, DROPPED, type Met } from "./operation.ts";
 import type { Node } from "./promise-graph.ts";
 import { hasLostRace, isOvertaken } from "./replay.ts";
-import { afterMicrotasks, MAX_UNWINDING_MS, markHandled, nextTurn } from "./unwinding.ts";
+import {
+  type Loop,
+  type PendingOperation,
+  pendingOf,
+  type StepsState,
+  workingOf,
+} from "./state.ts";
+import { afterMicrotasks, MAX_UNWINDING_MS, markHandled, nextIteration } from "./unwinding.ts";
 
 /**
  * How long a pending promise outside any step may delay suspending the Job, and so keep its slot:
- * `raced` if it races against a call, as a timer does, and otherwise `awaited`.
+ * `raced` if it races against an operation, as a timer does, and otherwise `awaited`.
  */
 const PLAIN_MS = { raced: 1_000, awaited: 10_000 };
 /** How long to wait for a step that the handler no longer awaits, in case the step hangs. */
 export const MAX_ABANDONED_MS = 600_000;
-/** How often the conditions of waiting calls are checked while other code of the handler runs. */
+/**
+ * How often the conditions of waiting operations are checked while other code of the handler runs.
+ */
 const POLL_MS = 500;
 /**
  * The snooze reason for a handler that reached a wait or a race before its promises were tracked.
@@ -35,10 +50,10 @@ const POLL_MS = 500;
  */
 export const NOT_WATCHED = "the handler runs again before its first wait";
 
-export const newLoop = (isFirstRun: boolean): Loop => ({
+export const newLoop = (isFirstExecution: boolean): Loop => ({
   lastHanded: 0,
   startedAt: realTimers.now(),
-  hasCaughtUp: isFirstRun,
+  hasCaughtUp: isFirstExecution,
   unmet: new Map(),
   overdue: new Set(),
   lagMs: 0,
@@ -48,9 +63,10 @@ export const newLoop = (isFirstRun: boolean): Loop => ({
 });
 
 /**
- * Wakes the loop that hands outcomes to the handler. Call this after each change of a pending call.
+ * Wakes the loop that hands outcomes to the handler. Call this after each change of a pending
+ * operation.
  */
-export function changed(state: CallState): void {
+export function changed(state: StepsState): void {
   const { loop } = state;
   loop.changes += 1;
   loop.changedAt = realTimers.now();
@@ -60,14 +76,14 @@ export function changed(state: CallState): void {
   void inNeutralContext(() => pump(state));
 }
 
-export const afterNextPoll = ({ loop }: CallState): Promise<void> =>
+export const afterNextPoll = ({ loop }: StepsState): Promise<void> =>
   new Promise((resume) => loop.deferred.push(resume));
 
-async function pump(state: CallState): Promise<void> {
+async function pump(state: StepsState): Promise<void> {
   const { loop } = state;
   for (;;) {
     // Yield first, so that the handler runs as far as it can with the last outcome.
-    await nextTurn();
+    await nextIteration();
     const { changes } = loop;
     const mustPoll = await advance(state);
     if (loop.changes !== changes) continue;
@@ -86,19 +102,19 @@ async function pump(state: CallState): Promise<void> {
 }
 
 /**
- * Takes one action: gives the handler an outcome, starts a call, or suspends the handler. Returns
- * whether the loop must poll, because something may change without a call of `changed`.
+ * Takes one action: gives the handler an outcome, starts an operation, or suspends the handler.
+ * Returns whether the loop must poll, because something may change without a call of `changed`.
  */
-async function advance(state: CallState): Promise<boolean> {
+async function advance(state: StepsState): Promise<boolean> {
   const { loop, outcomes } = state;
   if (pendingOf(state, "opening").length > 0) return false;
   const ending = nextOutcomes(state);
-  const isFree = (item: PendingCall): boolean => {
+  const isFree = (item: PendingOperation): boolean => {
     const found = isOvertaken(state, item);
     if (found instanceof Error) fail(state, found);
     return found === false;
   };
-  // A new outcome may pass one that is held back, because it may lead to the overtaking call.
+  // A new outcome may pass one that is held back, because it may lead to the overtaking operation.
   const next = ending.find((item, i) => (i === 0 || !item.isReplayed) && isFree(item));
   if (next?.handOver && !isEarly(state, next)) handOver(state, next);
   if (ending.length > 0) return next === undefined || next.handOver !== undefined;
@@ -118,8 +134,8 @@ async function advance(state: CallState): Promise<boolean> {
   if (!waiting.every(isFree)) return true;
   const isCatchingUp = !loop.hasCaughtUp && workingOf(state).length === 0;
   if (isCatchingUp && isInPlainAwait(state)) return true;
-  // Untracked code may still be heading for a stored outcome that won against a waiting call. So
-  // suspend, and replay the handler with tracking on.
+  // Untracked code may still be heading for a stored outcome that won against a waiting operation.
+  // So suspend, and replay the handler with tracking on.
   if (isCatchingUp && mayLackBranch(state) && hasUnreplayed(state)) return suspend(state);
   loop.hasCaughtUp = true;
   const { changes } = loop;
@@ -129,19 +145,19 @@ async function advance(state: CallState): Promise<boolean> {
   return true;
 }
 
-const quietMs = ({ loop }: CallState): number => realTimers.now() - loop.changedAt;
+const quietMs = ({ loop }: StepsState): number => realTimers.now() - loop.changedAt;
 
-const mayLackBranch = ({ watcher, loop }: CallState): boolean =>
+const mayLackBranch = ({ watcher, loop }: StepsState): boolean =>
   !watcher.graph.isComplete && !loop.hasWaitedInFull;
 
-const hasUnreplayed = ({ outcomes: { lastOrder }, loop, phase }: CallState): boolean =>
+const hasUnreplayed = ({ outcomes: { lastOrder }, loop, phase }: StepsState): boolean =>
   phase === "running" && loop.lastHanded < lastOrder;
 
 /**
- * Ends the attempt if a suspended handler has not ended in time, for example because it caught the
- * snooze error. Returns true while it still has time.
+ * Ends the execution if a suspended handler has not ended in time, for example because it caught
+ * the snooze error. Returns true while it still has time.
  */
-function awaitHandlerEnd(state: CallState): boolean {
+function awaitHandlerEnd(state: StepsState): boolean {
   if (quietMs(state) < MAX_UNWINDING_MS) return true;
   const what = `the handler had not ended ${MAX_UNWINDING_MS / 1000} s after a wait had thrown`;
   const fix = 'rethrow an error with the code "snoozed"';
@@ -150,10 +166,10 @@ function awaitHandlerEnd(state: CallState): boolean {
   return false;
 }
 
-function nextOutcomes(state: CallState): readonly PendingCall[] {
-  const orderOf = ({ call, node, isReplayed, position }: PendingCall): number => {
-    const hasLost = (race: Node) => hasLostRace(state.outcomes.journal as Journal, race, call);
-    const isLast = isReplayed && call.kind === "children" && racesOf(node).some(hasLost);
+function nextOutcomes(state: StepsState): readonly PendingOperation[] {
+  const orderOf = ({ operation, node, isReplayed, position }: PendingOperation): number => {
+    const hasLost = (race: Node) => hasLostRace(state.outcomes.journal as Journal, race, operation);
+    const isLast = isReplayed && operation.kind === "children" && racesOf(node).some(hasLost);
     return isLast ? Number.MAX_SAFE_INTEGER : (position as Position).order;
   };
   return pendingOf(state, "ending").toSorted((a, b) => orderOf(a) - orderOf(b));
@@ -163,11 +179,11 @@ function nextOutcomes(state: CallState): readonly PendingCall[] {
  * Whether to hold back a replayed outcome, because a promise outside any step is pending that had
  * settled before this outcome originally. That keeps the original order.
  */
-function isEarly(state: CallState, { isReplayed, position }: PendingCall): boolean {
+function isEarly(state: StepsState, { isReplayed, position }: PendingOperation): boolean {
   const { loop, outcomes, watcher } = state;
   const { order, timing } = position as Position;
   if (!isReplayed || !timing || loop.interrupted || state.phase !== "running") return false;
-  const lacksEarlier = [...outcomes.unmade].some(
+  const lacksEarlier = [...outcomes.unissued].some(
     (one) => one.order < order && one.order > loop.lastHanded,
   );
   // A retry may take another path, and must be able to beat a timer that failed the attempt.
@@ -176,12 +192,13 @@ function isEarly(state: CallState, { isReplayed, position }: PendingCall): boole
     loop.hasWaitedInFull = quietMs(state) >= PLAIN_MS.awaited;
     return true;
   }
-  // A deploy may have removed the earlier call, so do not let a timer win while waiting for it.
+  // A deploy may have removed the earlier operation, so do not let a timer win while waiting for
+  // it.
   const mayCome = lacksEarlier && plainAwaitsIn(watcher.graph).some(({ isRaced }) => !isRaced);
   return (mayCome || (isCurrent && timing.isIdle)) && isInPlainAwait(state, PLAIN_MS.awaited);
 }
 
-function handOver(state: CallState, item: PendingCall): void {
+function handOver(state: StepsState, item: PendingOperation): void {
   const { loop } = state;
   startDeferred(state);
   loop.lastHanded = Math.max(loop.lastHanded, Math.floor((item.position as Position).order));
@@ -192,29 +209,31 @@ function handOver(state: CallState, item: PendingCall): void {
   changed(state);
 }
 
-/** Marks what the handler does next as a reaction to a call or an outcome, and not to a timer. */
-export function noteReaction({ loop }: CallState): void {
+/**
+ * Marks what the handler does next as a reaction to an operation or an outcome, and not to a timer.
+ */
+export function noteReaction({ loop }: StepsState): void {
   if (loop.isReacting) return;
   loop.isReacting = true;
   afterMicrotasks(() => Object.assign(loop, { isReacting: false }));
 }
 
-/** The pending calls whose outcomes still matter, which excludes the losers of races. */
-function wanted(state: CallState): readonly PendingCall[] {
-  const calls = pendingOf(state).filter(({ node }) => useOf(node) !== "dropped");
-  if (state.phase !== "returned") return calls;
+/** The pending operations whose outcomes still matter, which excludes the losers of races. */
+function wanted(state: StepsState): readonly PendingOperation[] {
+  const operations = pendingOf(state).filter(({ node }) => useOf(node) !== "dropped");
+  if (state.phase !== "returned") return operations;
   // After the handler returns, its pending delays and children still keep the Job from finishing,
   // unless they may belong to a function whose `Promise.all` has rejected.
   return hasLostBranch(state.watcher.graph)
     ? []
-    : calls.filter(({ call }) => call.kind !== "message");
+    : operations.filter(({ operation }) => operation.kind !== "message");
 }
 
 /**
  * Whether the handler awaits a promise outside any step. After a time limit, such a promise causes
  * a warning, and is ignored for the rest of this execution.
  */
-function isInPlainAwait(state: CallState, limitMs?: number): boolean {
+function isInPlainAwait(state: StepsState, limitMs?: number): boolean {
   const { loop, watcher, outcomes } = state;
   const plain = plainAwaitsIn(watcher.graph).filter(({ reaction }) => !loop.overdue.has(reaction));
   if (plain.length === 0 || state.phase !== "running" || outcomes.signal?.aborted) return false;
@@ -232,12 +251,12 @@ function isInPlainAwait(state: CallState, limitMs?: number): boolean {
   return false;
 }
 
-/** Checks the conditions, and starts the call whose condition was met first. */
-async function startEarliest(state: CallState): Promise<void> {
+/** Checks the conditions, and starts the operation whose condition was met first. */
+async function startEarliest(state: StepsState): Promise<void> {
   const { execution, loop } = state;
   const { changes, lastPoll, unmet } = loop;
   const waiting = wanted(state).filter((item) => item.state === "waiting");
-  const isDue = (item: PendingCall) =>
+  const isDue = (item: PendingOperation) =>
     (unmet.get(item)?.until ?? 0) <= execution.runtime.store.now();
   const isFresh =
     lastPoll?.changes === changes &&
@@ -245,7 +264,7 @@ async function startEarliest(state: CallState): Promise<void> {
     realTimers.now() - lastPoll.at < POLL_MS;
   if (isFresh && !waiting.some(isDue)) return;
   const poll = { now: await currentTime(execution).catch(() => execution.runtime.store.now()) };
-  const met: (Met & { readonly item: PendingCall })[] = [];
+  const met: (Met & { readonly item: PendingOperation })[] = [];
   for (const item of waiting) {
     const found = await item.condition?.check(poll).catch((error) => throwFrom(state, item, error));
     if (found === undefined) return;
@@ -254,15 +273,16 @@ async function startEarliest(state: CallState): Promise<void> {
   }
   if (loop.changes !== changes) return;
   const working = workingOf(state);
-  // If a running call started late, hold back the other calls by the same lag, so that they do not
-  // overtake the steps that follow it.
+  // If a running operation started late, hold back the other operations by the same lag, so that
+  // they do not overtake the steps that follow it.
   const horizon = working.length > 0 ? poll.now - loop.lagMs : Infinity;
-  // A delayed step wins its race by starting, so its rivals must not start. For a call that was
-  // already overdue when the handler reached it, this also holds through a nested `Promise.all`.
+  // A delayed step wins its race by starting, so its rivals must not start. For an operation that
+  // was already overdue when the handler reached it, this also holds through a nested
+  // `Promise.all`.
   const started = working.filter(({ condition }) => condition && !condition.isRetry);
   const won = new Set(started.flatMap(({ node }) => racesOf(node)));
   const entered = new Set(started.flatMap(({ node }) => racesOf(node, true)));
-  const hasRival = ({ node, condition }: PendingCall, at: Instant): boolean => {
+  const hasRival = ({ node, condition }: PendingOperation, at: Instant): boolean => {
     const isOverdue = at < (condition as Condition).since;
     return racesOf(node, isOverdue).some((race) => (isOverdue ? entered : won).has(race));
   };
@@ -276,26 +296,27 @@ async function startEarliest(state: CallState): Promise<void> {
   if (first && !mayBeLoser) startMet(state, first.item, first, poll.now);
 }
 
-function startMet(state: CallState, item: PendingCall, met: Met, now: Instant): void {
-  const { call, condition } = item;
+function startMet(state: StepsState, item: PendingOperation, met: Met, now: Instant): void {
+  const { operation, condition } = item;
   state.loop.lagMs = Math.max(0, now - Math.max(met.at, (condition as Condition).since));
   // Children and messages get their position at once, so that no step that ends meanwhile wins the
   // race.
-  item.start?.(met, call.kind !== "step");
+  item.start?.(met, operation.kind !== "step");
   startDeferred(state);
   changed(state);
 }
 
-function startDeferred({ loop }: CallState): void {
+function startDeferred({ loop }: StepsState): void {
   for (const resume of loop.deferred.splice(0)) resume();
 }
 
-/** Stores the due time of each waiting call, and when its race ends at the latest. */
-async function persistWaits(state: CallState): Promise<void> {
+/** Stores the due time of each waiting operation, and when its race ends at the latest. */
+async function persistWaits(state: StepsState): Promise<void> {
   const { loop, outcomes } = state;
   const ends = new Map<Node, Instant>();
   const endOf = (race: Node): Instant => {
-    const times = () => callsIn(race).map((call) => outcomes.pending.get(call)?.condition?.until);
+    const times = () =>
+      operationsIn(race).map((operation) => outcomes.pending.get(operation)?.condition?.until);
     const at = ends.get(race) ?? Math.min(...times().map((time) => time ?? NO_TIMEOUT));
     ends.set(race, at);
     return at;
@@ -312,59 +333,65 @@ async function persistWaits(state: CallState): Promise<void> {
   }
 }
 
-function suspendIfIdle(state: CallState): void {
+function suspendIfIdle(state: StepsState): void {
   // A running step does not prevent suspension if it was abandoned long ago, or has long awaited an
   // unknown promise, which may belong to a function that is itself waiting.
   const isLong = (since: number): boolean => realTimers.now() - since > PLAIN_MS.awaited;
-  const isStuck = ({ node, scope }: PendingCall): boolean =>
+  const isStuck = ({ node, region }: PendingOperation): boolean =>
     (quietMs(state) > MAX_ABANDONED_MS && useOf(node) === "dropped") ||
-    (scope !== undefined &&
-      awaitsCall(scope) === "unknown" &&
-      [...scope.blockers.values()].some(isLong));
+    (region !== undefined &&
+      awaitsOperation(region) === "unknown" &&
+      [...region.blockers.values()].some(isLong));
   const all = wanted(state);
   // Do not suspend for a `receive` that nothing awaits yet: its outcome depends on when the message
   // is sent, not on when it is read.
   const waits = all.filter(
-    ({ state: own, call, node }) =>
-      own === "waiting" && (call.kind !== "message" || useOf(node) !== "unused"),
+    ({ state: own, operation, node }) =>
+      own === "waiting" && (operation.kind !== "message" || useOf(node) !== "unused"),
   );
   const unmet = waits.flatMap((item) => state.loop.unmet.get(item) ?? []);
-  if (state.phase === "returned" && !all.some(({ call }) => call.mayWait)) state.onIdle?.();
+  if (state.phase === "returned" && !all.some(({ operation }) => operation.mayWait))
+    state.onIdle?.();
   if (waits.length === 0 || unmet.length < waits.length) return;
   if (state.phase === "running" && waits.every(({ node }) => useOf(node) === "unused")) return;
-  // Do not suspend an aborted attempt: the next turn throws the abort reason from its waits.
+  // Do not suspend an aborted execution: the next iteration throws the abort reason from its waits.
   if (state.outcomes.signal?.aborted) return;
   if (workingOf(state).every(isStuck) && !isInPlainAwait(state)) suspend(state, unmet);
 }
 
 /** Without `unmet`, the handler runs again at once, and is watched from its first line. */
-export function suspend(state: CallState, unmet?: readonly Unmet[]): false {
+export function suspend(state: StepsState, unmet?: readonly Unmet[]): false {
   const atOnce = { until: state.execution.runtime.store.now(), reason: NOT_WATCHED };
   state.loop.suspendedFor = !unmet || mayLackBranch(state) ? [atOnce] : unmet;
   interruptAll(state);
   return false;
 }
 
-/** Fails the attempt with this error, whatever the handler catches. No further call starts. */
-export function fail(state: CallState, error: unknown): void {
+/** Fails the attempt with this error, whatever the handler catches. No further operation starts. */
+export function fail(state: StepsState, error: unknown): void {
   if (state.phase === "closed") return;
   state.outcomes.late ??= { error, mayBeCaught: false };
   state.outcomes.rejections.add(error);
   interruptAll(state);
 }
 
-/** Throws the snooze error from each waiting call, so that the handler's `finally` blocks run. */
-export function interruptAll(state: CallState): void {
+/**
+ * Throws the snooze error from each waiting operation, so that the handler's `finally` blocks run.
+ */
+export function interruptAll(state: StepsState): void {
   state.loop.interrupted ??= new Map(
-    pendingOf(state, "running").map((item) => [item, item.scope ? awaitsCall(item.scope) : "no"]),
+    pendingOf(state, "running").map((item) => [
+      item,
+      item.region ? awaitsOperation(item.region) : "no",
+    ]),
   );
   markHandled(state.watcher.graph);
   for (const item of pendingOf(state, "waiting")) throwFrom(state, item, SNOOZE);
   changed(state);
 }
 
-/** Ends a waiting call with an error. */
-export function throwFrom(state: CallState, item: PendingCall, error: unknown): undefined {
+/** Ends a waiting operation with an error. */
+export function throwFrom(state: StepsState, item: PendingOperation, error: unknown): undefined {
   item.start?.({ run: () => Promise.reject(error) });
   changed(state);
 }

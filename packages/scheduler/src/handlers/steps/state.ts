@@ -1,0 +1,159 @@
+// The state of the operations in one execution of a handler. Each part names the file that owns it.
+
+import type { Origin, Position, StoredCall } from "../../model/journal-entries.ts";
+import type { Execution, Unmet } from "../execution/execution.ts";
+import { awaitsOperation } from "./awaits.ts";
+import type { Failures } from "./failures.ts";
+import type { Journal } from "./journal.ts";
+import type { Condition, Operation, Ready } from "./operation.ts";
+import type { Node, Region, Watcher } from "./promise-graph.ts";
+import type { Rejections } from "./rejections.ts";
+
+/** An operation whose outcome the handler does not have yet. Owned by `perform.ts`. */
+export interface PendingOperation {
+  readonly operation: Operation;
+  readonly node: Node;
+  readonly origin: Origin;
+  /** The number of earlier operations in this execution. */
+  readonly index: number;
+  /** The real time at which the operation was issued. */
+  readonly issuedAt: number;
+  /** `opening` while the journal is read, and `ending` once the outcome is certain. */
+  state: "opening" | "waiting" | "running" | "ending";
+  condition?: Condition;
+  /**
+   * Starts a waiting operation. With `isCertain`, its outcome gets its position in the order at
+   * once.
+   */
+  start?: (ready: Ready, isCertain?: boolean) => void;
+  /**
+   * The tries of steps that may have issued the operation: one at most, if promises are tracked.
+   */
+  callers: readonly Region[];
+  /** The region of a step's function, once that runs. */
+  region?: Region;
+  position?: Position;
+  isReplayed?: boolean;
+  /** Gives the outcome to the handler. Present once the outcome is known and stored. */
+  handOver?: () => void;
+}
+
+/** The operations and outcomes of one execution of a handler. Owned by `perform.ts`. */
+export interface Outcomes {
+  readonly pending: Map<Operation, PendingOperation>;
+  /** The operations that have not failed, by their stored names. */
+  readonly issued: Map<
+    string,
+    { readonly item: PendingOperation; readonly promise: Promise<unknown> }
+  >;
+  /** The index of the last operation with each stored name. */
+  readonly indexes: Map<string, number>;
+  /** The stored operations outside any step that this execution has not issued yet. */
+  readonly unissued: Set<StoredCall>;
+  readonly rejections: Rejections;
+  count: number;
+  hasTimedStep?: boolean;
+  loading?: Promise<Journal>;
+  journal?: Journal;
+  failures?: Failures;
+  /**
+   * The execution's abort signal. Only an operation with work to do reads it, because a worker
+   * accepts a late success only from a handler that cannot have seen an abort.
+   */
+  signal?: AbortSignal;
+  /** The highest sequence number of any outcome, and of one that an earlier execution stored. */
+  lastOrder: number;
+  storedOrder: number;
+  hasSnoozed?: boolean;
+  /**
+   * The first `fatal` error, or `PermanentError` of an operation that the handler did not wait for.
+   */
+  late?: { readonly error: unknown; readonly mayBeCaught: boolean };
+  /** Whether an operation has failed because the worker stops. */
+  isStopped?: boolean;
+}
+
+/** The state of the loop that hands outcomes to the handler. Owned by `loop.ts`. */
+export interface Loop {
+  /** The last outcome that the handler has received, and the highest sequence number of any. */
+  last?: PendingOperation;
+  lastHanded: number;
+  readonly startedAt: number;
+  /** True from an operation or an outcome until the microtasks that follow from it have run. */
+  isReacting?: boolean;
+  /** Set from when a timer is seen to win a race until the handler's next operation. */
+  overtaking?: Origin["overtook"];
+  /** Whether the replay has caught up: the handler has been idle since its last stored outcome. */
+  hasCaughtUp: boolean;
+  /** The result of the last check of each condition. */
+  readonly unmet: Map<PendingOperation, Unmet>;
+  /** The awaits outside any step that have exceeded their time limit, and are ignored. */
+  readonly overdue: Set<Node>;
+  /**
+   * Set once the loop has waited ten seconds for code outside any step. Code whose promises were
+   * not tracked has then had time to reach its next operation.
+   */
+  hasWaitedInFull?: boolean;
+  /** What the Job waits for, once the handler is suspended. */
+  suspendedFor?: readonly Unmet[];
+  /**
+   * Set once the waits have thrown the snooze error. Maps each running step to whether it was
+   * awaiting another operation at that moment.
+   */
+  interrupted?: Map<PendingOperation, ReturnType<typeof awaitsOperation>>;
+  /**
+   * How late the most recent waiting operation started, counted from when its condition was met or,
+   * if that is later, from when the handler first reached the operation.
+   */
+  lagMs: number;
+  /** Counts the changes of the pending operations. */
+  changes: number;
+  changedAt: number;
+  lastPoll?: { readonly changes: number; readonly count: number; readonly at: number };
+  /** Callbacks that start the steps which were held back until after the next poll. */
+  readonly deferred: (() => void)[];
+  isPumping?: boolean;
+  wake?: () => void;
+}
+
+/**
+ * The state of all operations in one execution of a handler. `close.ts` owns the mutable fields.
+ */
+export interface StepsState {
+  readonly execution: Execution;
+  /** Ends the execution without waiting for its handler. */
+  endAsSnoozed(): void;
+  readonly watcher: Watcher;
+  readonly outcomes: Outcomes;
+  readonly loop: Loop;
+  phase: "running" | "returned" | "closing" | "closed";
+  /** Whether the handler has returned without an error, a snooze or a wait. */
+  hasReturned?: boolean;
+  onIdle?: () => void;
+}
+
+export const pendingOf = (
+  state: StepsState,
+  only?: PendingOperation["state"],
+): readonly PendingOperation[] =>
+  [...state.outcomes.pending.values()].filter((item) => item.state === (only ?? item.state));
+
+/**
+ * The operations that are doing work: neither waiting for a condition nor, as a step, for another
+ * operation.
+ */
+export const workingOf = (state: StepsState): readonly PendingOperation[] =>
+  pendingOf(state).filter(({ region, state: own }) =>
+    own === "running" ? !region || awaitsOperation(region) !== "yes" : own !== "waiting",
+  );
+
+/**
+ * Whether the execution was aborted by a shutdown or a lost lease, so another worker will resume
+ * the Job.
+ */
+export const isStopping = ({ outcomes }: StepsState): boolean =>
+  ["stopping", "leaseLost"].includes(outcomes.signal?.reason?.code);
+
+/** Whether the handler is still issuing operations, on a runtime that has promise hooks. */
+export const mayNeedHooks = ({ watcher, phase, loop }: StepsState): boolean =>
+  watcher.graph.hasHooks === true && phase === "running" && !loop.interrupted;
