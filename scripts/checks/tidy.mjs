@@ -1,4 +1,4 @@
-// The measurable rules of style: file names, line width, forms to avoid.
+// The measurable rules of style: file names, folder sizes, line width, forms to avoid.
 import { basename, dirname } from "node:path";
 import { ts } from "./compiler.mjs";
 import {
@@ -15,6 +15,7 @@ import {
 } from "./source-tree.mjs";
 
 const maxColumns = 100;
+const maxFilesInFolder = 30;
 const scope = "@mesh";
 
 const kebab = /^[a-z0-9]+(-[a-z0-9]+)*(\.[a-z0-9]+(-[a-z0-9]+)*)*$/;
@@ -32,12 +33,23 @@ const testers = new Set(["it", "test", "describe", "suite"]);
 /** Everything in the workspaces and scripts that breaks a rule of names or forms. */
 export function checkTidy(root) {
   const files = listFiles(root).filter((path) => /^(packages|apps|scripts|docs)\//.test(path));
-  return files
+  const problems = files
     .filter((path) => !isData(path))
     .flatMap((path) => [
       ...nameProblems(path),
       ...(isCode(path) ? codeProblems(path, readText(root, path)) : []),
     ]);
+  return [...problems, ...folderProblems(files.filter(isWorkspaceSource))];
+}
+
+/** A folder of migrations is exempt, because it is a numbered list that only grows. */
+function folderProblems(sources) {
+  return [...Map.groupBy(sources, (path) => dirname(path))]
+    .filter(([path, { length }]) => length > maxFilesInFolder && basename(path) !== "migrations")
+    .map(([path, { length }]) => {
+      const message = `${length} files; at most ${maxFilesInFolder}: split the folder by role`;
+      return { path, line: 1, message };
+    });
 }
 
 function nameProblems(path) {

@@ -40,6 +40,15 @@ describe("sizes", () => {
     expect(checkTidy(plant({ [source]: code, "apps/server/src/main.ts": code }))).toEqual([]);
   });
 
+  it("a folder of sources has at most 30 files", () => {
+    const problemsOf = (length: number) => {
+      const files = Array.from({ length }, (_, i) => [`packages/cron/src/file-${i}.ts`, ""]);
+      return checkTidy(plant(Object.fromEntries(files)));
+    };
+    expect(problemsOf(30)).toEqual([]);
+    expect(problemsOf(31)).toMatchObject([{ path: "packages/cron/src" }]);
+  });
+
   it("a line has at most 100 columns", () => {
     expect(messages(source, `// ${"a".repeat(97)}`)).toEqual([]);
     expect(messages(source, `// ${"a".repeat(98)}`)).toEqual(["101 columns; at most 100"]);
