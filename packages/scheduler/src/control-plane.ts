@@ -21,11 +21,12 @@ export type {
   StoredRun,
 } from "./control-plane/schedules.ts";
 export type { Naming } from "./inspect/job-page.ts";
-export type { RunFacts, WorkSpec, WorkState } from "./model/job-state.ts";
+export type { RunFacts, WorkState } from "./model/job-state.ts";
 export { factsOf, readJob } from "./model/job-state.ts";
 export type { JobKey, LedgerRecord, ScheduleRecord } from "./model/records.ts";
 export { keyText } from "./model/records.ts";
 export { runKeysOf } from "./model/schedule.ts";
+export type { WorkSpec } from "./model/spec.ts";
 export { randomId } from "./runtime/ids.ts";
 export type { Edited } from "./schedules/edit.ts";
 export { overrunOf } from "./schedules/overrun.ts";

@@ -22,7 +22,6 @@ import { grantStatements, migrationStatement } from "./stores/postgres/migration
 import { checkRole, checkSchema } from "./stores/postgres/names.ts";
 import { operationCaller } from "./stores/postgres/operations.ts";
 import { adoptPool, type PostgresPool } from "./stores/postgres/pool.ts";
-import { postgresRequests } from "./stores/postgres/requests.ts";
 import { type CallerRun, checkOpen, guardCall, within } from "./stores/postgres/transaction.ts";
 import { quoteName } from "./stores/sql/builder.ts";
 import { sqlStore } from "./stores/sql/store.ts";
@@ -82,7 +81,6 @@ export function postgresStore(
     peers: isClockReal ? peers : undefined,
     transactions,
     wakeGroups: postgresGroupWaker(clocked),
-    requests: postgresRequests(database, calls),
     adaptJobData: withEscapedStepNames,
     ...callerEnqueue(database),
     checkOpen: (transaction) => checkOpen(database.within(transaction)),

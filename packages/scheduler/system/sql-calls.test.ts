@@ -6,10 +6,9 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { z } from "zod";
-import { createScheduler, defineWork, type HandlerContext } from "../src/index.ts";
+import type { HandlerContext } from "../src/index.ts";
 import { grantsSql, migrate, migrationSql } from "../src/postgres.ts";
 import { ROUTINES_VERSION } from "../src/stores/postgres/migrations/routines.ts";
-import { intercept } from "../test/support/intercept.ts";
 import { postgresStore } from "../test/support/internal-stores.ts";
 import { startPgBouncer } from "./pgbouncer.ts";
 import { postgresFixture, serverUrl } from "./postgres-fixture.ts";
@@ -46,7 +45,7 @@ describe("enqueue", () => {
     await transaction.query("rollback");
     await sql("insert into mesh.users values (2, 'ada@example.com')");
     await expect.poll(() => inputs, WAIT).toEqual([{ id: 2, email: "ada@example.com" }]);
-    expect([await count("jobs"), await count("requests"), problems]).toEqual([1, 0, []]);
+    expect([await count("jobs"), problems]).toEqual([1, []]);
   });
 
   it("with a list of delays waits the first, or fails if a delay would be unused", async () => {
@@ -61,14 +60,13 @@ describe("enqueue", () => {
   });
 
   it("with a backoff and no limit allows three retries", async () => {
-    const { sql, newWorker } = await sqlCallsFixture();
-    const backoff = { kind: "Constant", delaySeconds: 5 };
-    for (const options of [{ id: "implied" }, { id: "never", backoffLimit: 0 }]) {
-      await sql("select mesh.enqueue('mail', null, $1)", [JSON.stringify({ ...options, backoff })]);
-    }
-    await newWorker().runDue();
-    const limits = "select json_agg(spec::json -> 'backoffLimit' order by id) from mesh.jobs";
-    expect(await sql(limits)).toEqual([3, 0]);
+    const { enqueue, newWorker } = await sqlCallsFixture();
+    const backoff = { kind: "Constant", delaySeconds: 0 };
+    await enqueue("mail", "implied", { backoff });
+    await enqueue("mail", "never", { backoff, backoffLimit: 0 });
+    const tries: unknown[] = [];
+    await newWorker({ mail: ({ input }) => Promise.reject(tries.push(input)) }).runDue();
+    expect(tries.sort()).toEqual([...Array(4).fill("implied"), "never"]);
   });
 
   it("takes natural arguments", async () => {
@@ -84,43 +82,6 @@ describe("enqueue", () => {
     }
     await newWorker().runDue({ concurrency: 1 });
     expect(inputs).toEqual([undefined, null, { a: 1 }, { f1: 2 }, "three"]);
-  });
-
-  it("stores what the same call in TypeScript stores, with the handler's defaults", async () => {
-    const { enqueue, newWorker, sql } = await sqlCallsFixture();
-    await newWorker({ mail: { handler() {}, defaults: { attemptDeadlineSeconds: 9 } } }).runDue();
-    const other = newWorker({ other() {} });
-    const options = {
-      group: "acme",
-      priority: -3,
-      startAt: "2100-01-01T02:00+01:00",
-      backoffLimit: 4,
-      backoff: { kind: "Constant", delaySeconds: 2 },
-      countsLost: true,
-      ttlSecondsAfterFailed: 1.5,
-    };
-    await enqueue("mail", [1], { ...options, id: "sql", namespace: "eu" });
-    await other.runDue();
-    await other.enqueue({ ...options, work: "mail", input: [1], id: "ts" } as never, {
-      namespace: "eu",
-    });
-    const stored = (id: string) =>
-      sql(
-        `select jsonb_build_array(spec::jsonb, due_at, group_key, priority, lane)
-        from mesh.jobs where namespace = 'eu' and id = $1`,
-        [id],
-      );
-    expect(await stored("sql")).toEqual(await stored("ts"));
-    expect((await stored("sql"))[0]).toMatchObject({ attemptDeadlineSeconds: 9, backoffLimit: 4 });
-  });
-
-  it("counts a delay from the call", async () => {
-    const { enqueue, newWorker, sql, inputs } = await sqlCallsFixture();
-    await enqueue("mail", "due", { delaySeconds: 3_000 });
-    await enqueue("mail", "not due", { delaySeconds: 4_000 });
-    await sql("update mesh.requests set called_at = called_at - 3600000");
-    await newWorker().runDue();
-    expect(inputs).toEqual(["due"]);
   });
 
   it("leaves the schema of the input to the worker that runs the Job", async () => {
@@ -157,7 +118,7 @@ describe("enqueue", () => {
     expect(problems).toEqual([]);
   });
 
-  it("keeps the order of the calls over pages of large inputs and several workers", async () => {
+  it("keeps the order of the calls with large inputs and several workers", async () => {
     const { sql, newWorker, problems } = await sqlCallsFixture();
     const order: number[] = [];
     const handler = ({ input }: HandlerContext) => void order.push(Object(input).n);
@@ -199,63 +160,19 @@ it("a wrong call raises an error with a hint, and writes nothing", async () => {
     ["send('done', 'approval')", "55000", /the Job has finished/],
     ["send('done', '')", "22023", /name must be a string/],
     [`send('done', 'a', null, '{"id": "x"}')`, "22023", /Use one of namespace, idempotencyKey/],
+    [
+      "send(mesh.enqueue('mail'), 'a', (repeat('[', 8000) || repeat(']', 8000))::jsonb)",
+      "54000",
+      /1000 levels/,
+    ],
+    [`enqueue('approve', null, '{"id": "done"}')`, "23505", /done is a Job of mail/],
     ["send(mesh.enqueue('mail'), 'a', to_jsonb(repeat('x', 70000)))", "54000", /at most 64/],
   ] as const) {
     const error = Object(await sql(`select mesh.${call}`).catch((thrown) => thrown));
     expect([call, error.code, typeof error.hint]).toEqual([call, code, "string"]);
     expect(`${error.message} ${error.hint}`).toMatch(text);
   }
-  expect(await count("requests")).toBe(0);
-});
-
-describe("a request that a worker cannot convert", () => {
-  it("is reported with its reason, and blocks no other", async () => {
-    const { enqueue, sql, newWorker, inputs, problems, count } = await sqlCallsFixture();
-    await sql("alter table mesh.jobs add constraint no_spam check (id <> 'spam')");
-    await enqueue("mail", 1, { id: "first" });
-    await enqueue("approve", null, { unique: "key" });
-    await enqueue("mail", 0, { id: "backoff", backoff: { kind: "Sometimes" } });
-    await enqueue("mail", 0, { id: "report-202601010000" });
-    await enqueue("mail", 2);
-    await enqueue("mail", 0, { id: "spam" });
-    await expect(enqueue("approve", 0, { id: "first" })).rejects.toMatchObject({ code: "23505" });
-    await enqueue("mail", 0, { id: "first" });
-    await enqueue("approve", null, { id: "duplicate", unique: "key" });
-    await sql("select mesh.send('duplicate', 'approval')");
-    await enqueue("mail", 3);
-    await newWorker().runDue({ concurrency: 1 });
-    expect(inputs.toSorted()).toEqual([1, 2, 3]);
-    expect(problems.map(({ code }) => code)).toEqual(Array(4).fill("requestRejected"));
-    expect(Object.fromEntries(problems.map(({ jobId, message }) => [jobId, message]))).toEqual({
-      backoff: expect.stringContaining("Sometimes"),
-      "report-202601010000": expect.stringContaining("could belong to a schedule's run"),
-      spam: expect.stringContaining("no_spam"),
-      duplicate: expect.stringMatching(/"approval" was not sent .* duplicate of a unique key/),
-    });
-    expect(await count("requests")).toBe(0);
-  });
-
-  it.each([{ id: "held" }, { unique: "held" }])(
-    "waits with its messages while a transaction holds %o",
-    async (key) => {
-      const { enqueue, sql, begin, newWorker, inputs, problems, count } = await sqlCallsFixture();
-      const worker = newWorker();
-      await worker.counts();
-      const transaction = await begin();
-      await worker.enqueue({ work: "approve", ...key }, { transaction });
-      await enqueue("mail", 1);
-      const id = await enqueue("approve", null, key);
-      await enqueue("mail", 2);
-      await worker.start();
-      await expect.poll(() => inputs, WAIT).toEqual([1, 2]);
-      await sql(`select mesh.send($1, 'approval', '"yes"'), mesh.enqueue('mail', '3')`, [id]);
-      await expect.poll(() => inputs, WAIT).toEqual([1, 2, 3]);
-      expect(await count("requests")).toBe(2);
-      await transaction.query("rollback");
-      expect(await worker.waitFor(id)).toMatchObject({ result: "yes" });
-      expect(problems).toEqual([]);
-    },
-  );
+  expect([await count("jobs"), await count("job_data")]).toEqual([1, 0]);
 });
 
 describe("send", () => {
@@ -287,7 +204,7 @@ describe("send", () => {
   });
 
   it("is in time by the time of the call, though no worker runs until after the timeout", async () => {
-    const { sql, enqueue, newWorker, count, begin, schema } = await sqlCallsFixture();
+    const { sql, enqueue, newWorker, count } = await sqlCallsFixture();
     const worker = newWorker();
     for (const id of ["early", "late"]) await enqueue("approve", 2, { id });
     await worker.runDue();
@@ -295,20 +212,13 @@ describe("send", () => {
     const due = "jobs where due_at < date_part('epoch', now()) * 1000";
     await expect.poll(() => count(due), WAIT).toBe(2);
     await sql(`select mesh.send('late', 'approval', '"yes"')`);
-    // As another worker's long page would, this lets the claim come before the conversion.
-    const converter = await begin();
-    await converter.query(
-      `select pg_advisory_xact_lock(hashtext('mesh:requests'), '${schema}.requests'::regclass::int)`,
-    );
     await worker.start();
-    await expect.poll(() => count(due), WAIT).toBe(0);
-    await converter.query("rollback");
     const jobs = await Promise.all(["early", "late"].map((id) => worker.waitFor(id)));
     expect(jobs.map(({ result }) => result)).toEqual(["yes", undefined]);
   });
 });
 
-it("TypeScript knows a Job before any worker has converted its request", async () => {
+it("TypeScript knows a Job while no worker runs", async () => {
   const { enqueue, newWorker } = await sqlCallsFixture();
   const web = newWorker({});
   expect(await web.job(await enqueue("mail", 1))).toMatchObject({ status: "pending" });
@@ -354,13 +264,16 @@ describe("roles", () => {
       where relnamespace = '${schema}'::regnamespace and relkind in ('r', 'v', 'S')
         and has_table_privilege('${role}', oid, 'select, insert, update, delete, truncate')`;
     expect(await sql(usable)).toBe(0);
-    for (const call of ["take_requests_v#(1, 1)", "add_request_v#('job', 'a', 'b', '', '{}')"]) {
+    for (const call of [
+      "add_job_v#('a', 'a', 'a', null, '{}', 0, 0)",
+      "remove_expired_v#('a', 'a')",
+    ]) {
       const text = `select ${schema}.${call.replace("#", `${ROUTINES_VERSION}`)}`;
-      await expect(psql(text)).rejects.toThrow("denied for table requests");
+      await expect(psql(text)).rejects.toThrow("denied for table");
     }
   });
 
-  it("a restricted scheduler calls and converts, and an upgrade keeps grants and views", async () => {
+  it("a restricted scheduler calls both functions, and an upgrade keeps grants and views", async () => {
     const [app, billing] = [await newRole("app"), await newRole("caller")];
     const { admin, schema, sql, newPool, newWorker, inputs } = await sqlCallsFixture();
     await admin.query(`drop schema ${schema} cascade`);
@@ -394,62 +307,13 @@ it.each([true, false])("works through PgBouncer, with listen: %s", async (hasLis
   expect(problems).toEqual([]);
 });
 
-it("a notification starts the conversion without the probe", async () => {
-  const { newPool, schema, enqueue, count } = await sqlCallsFixture();
+it("notifies the workers of the Job's handler", async () => {
+  const { newPool, schema, enqueue } = await sqlCallsFixture();
   const store = postgresStore(newPool(), { schema });
-  const jobData = { settle: async () => undefined };
-  const worker = createScheduler({ store: intercept(store, { jobData }), work: { mail() {} } });
-  onTestFinished(() => worker.stop());
-  await worker.start();
+  await store.open();
+  const news: unknown[] = [];
+  onTestFinished(store.onNews((topic, works) => void (works && news.push([topic, works]))));
   await expect.poll(() => store.peers?.isConnected(), WAIT).toBe(true);
   await enqueue("mail", 1);
-  await expect.poll(() => count("jobs where status = 'succeeded'"), WAIT).toBe(1);
-});
-
-it("a worker sends no statement for requests until there is one", async () => {
-  const { newPool, newWorker, enqueue } = await sqlCallsFixture();
-  const statements: string[] = [];
-  const pool = newPool().on("connect", (client) => {
-    const query = client.query.bind(client) as (...given: unknown[]) => unknown;
-    Object.assign(client, {
-      query(...given: { text?: string }[]) {
-        statements.push(given[0]?.text ?? "");
-        return query(...given);
-      },
-    });
-  });
-  /** The probe and the read of messages are sent anyway. */
-  const ofRequests = () =>
-    statements.filter((text) => /_requests_v\d+\(\$|hasRequest/.test(text)).length;
-  const worker = newWorker(undefined, pool);
-  await worker.start();
-  const { id } = await worker.enqueue({ work: "approve" });
-  await worker.send(id, "approval", 1);
-  await worker.waitFor(id);
-  await worker.job(id);
-  await worker.stop();
-  await worker.runDue();
-  expect(ofRequests()).toBe(0);
-  await enqueue("mail", 1);
-  await worker.runDue();
-  expect(ofRequests()).toBe(1);
-});
-
-describe("with a contract", () => {
-  const refund = defineWork({
-    messages: { approval: z.object({ by: z.string() }) },
-    defaults: { priority: 1 },
-  });
-  const work = defineWork({
-    ...refund,
-    defaults: { priority: 7 },
-    handler: ({ receive }) => receive("approval", { timeoutSeconds: 600 }),
-  });
-
-  it("a Job gets its worker's defaults, also if a web process converts it", async () => {
-    const { enqueue, newWorker } = await sqlCallsFixture();
-    await newWorker({ refund: work }).runDue();
-    const id = await enqueue("refund", null);
-    expect(await newWorker({ refund }).job(id)).toMatchObject({ priority: 7 });
-  });
+  await expect.poll(() => news, WAIT).toEqual([["jobs", ["mail"]]]);
 });

@@ -4,7 +4,10 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { createScheduler, type HandlerContext } from "../src/index.ts";
+import { factsOf, readJob } from "../src/model/job-state.ts";
+import type { EnqueuedSpec } from "../src/model/spec.ts";
 import { migrate, postgresStore } from "../src/postgres.ts";
+import { jobOf } from "../src/stores/sql/job-rows.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 import { WAIT } from "./sql-calls-fixture.ts";
 
@@ -49,9 +52,6 @@ const call = fc.oneof(
   { weight: 3, arbitrary: fc.record({ name: named("counts", "queues", "metrics", "attention") }) },
 );
 type Call = typeof call extends fc.Arbitrary<infer T> ? T : never;
-
-/** These calls notice a request that repeats an id, until it is converted: see limits.md. */
-const SEE_REPEATED_IDS = ["send", "whyJob", "metrics", "attention"];
 
 const CODES: Record<string, string> = { P0002: "notFound", 55000: "conflict", 23505: "conflict" };
 
@@ -100,15 +100,7 @@ async function openWorld(hasSql: boolean) {
       transaction.query("commit").then(() => transaction.release()),
     );
   };
-  /** A lookup converts the requests for its id. */
-  const convertRepeatedIds = async () => {
-    const { rows } = await admin.query(`select id from ${schema}.requests r where kind = 'job'
-      group by id
-      having count(*) > 1 or exists (select from ${schema}.jobs where id collate "C" = r.id)`);
-    for (const { id } of rows) await web.job(id);
-  };
   async function perform(one: Call, n: number): Promise<unknown> {
-    if (SEE_REPEATED_IDS.includes(one.name)) await convertRepeatedIds();
     const isSql = "way" in one && one.way === "sql";
     switch (one.name) {
       case "enqueue": {
@@ -160,10 +152,10 @@ async function openWorld(hasSql: boolean) {
   return {
     worker,
     stop: () => Promise.all([worker.stop(), web.stop()]),
-    /** A paused worker converts requests at any moment, but starts no Job. */
+    /** A paused worker runs its background passes, but starts no Job. */
     async run(calls: readonly Call[], hasWorker: boolean) {
       starts = [];
-      await admin.query(`delete from ${schema}.requests; delete from ${schema}.jobs;
+      await admin.query(`delete from ${schema}.jobs;
         delete from ${schema}.job_data; delete from ${schema}.rollups`);
       for (const name of hasWorker ? ["mail", "change"] : []) await web.pauseWork(name as never);
       const results = [];
@@ -187,7 +179,7 @@ async function openWorld(hasSql: boolean) {
   };
 }
 
-/** A Job from TypeScript behind a request in an ordered group, which few generated programs have. */
+/** A Job from TypeScript behind one from SQL in an ordered group, which few generated programs have. */
 const examples = [undefined, 3_600].flatMap((delaySeconds) => {
   const job = { name: "enqueue", work: "change", group: "acme" };
   const first = { ...job, way: "sql", id: "a", delaySeconds };
@@ -216,3 +208,73 @@ it.each([false, true])(
   },
   600_000,
 );
+
+const text = fc.string({ unit: "grapheme", minLength: 1, maxLength: 20 });
+const seconds = fc.constantFrom(0.0000001, 0.4, 1, 1.1, 60, 3_600.5);
+const backoff = fc.constantFrom(
+  { kind: "None" },
+  { kind: "Constant", delaySeconds: 2 },
+  { kind: "List", delaysSeconds: [1, 5] },
+);
+const policyOf = (duration: fc.Arbitrary<number>) => ({
+  priority: fc.constantFrom(0, -3, 7),
+  backoffLimit: fc.nat(5),
+  backoff,
+  countsLost: fc.boolean(),
+  failurePolicy: fc.constantFrom(
+    { rules: [{ action: "Fail", onExitCodes: { in: [3] } }] },
+    { rules: [{ action: "Count", onReasons: ["nodeLost"] }] },
+  ),
+  activeDeadlineSeconds: duration,
+  attemptDeadlineSeconds: duration,
+  ttlSecondsAfterFinished: duration,
+  ttlSecondsAfterSucceeded: duration,
+  ttlSecondsAfterFailed: duration,
+});
+const computed = fc.oneof({ weight: 8, arbitrary: seconds }, fc.constant(-5));
+const options = fc.tuple(
+  fc.record(
+    { ...policyOf(computed), group: text, unique: fc.oneof(text, fc.constant("ü".repeat(401))) },
+    { requiredKeys: [] },
+  ),
+  fc.oneof(
+    fc.constant({}),
+    fc.record({ delaySeconds: computed }),
+    fc.record({ startAt: fc.constantFrom("2020-01-01T00:00Z", "2040-01-01T02:00:00.5+01:00") }),
+  ),
+);
+
+it("a call in SQL stores the columns, and is read as the spec, of the same call in TypeScript", async () => {
+  const { admin, schema, newPool } = postgresFixture();
+  await migrate(admin, { schema });
+  const pool = newPool();
+  const takeJob = async () => {
+    const { rows } = await admin.query(`with job as (delete from ${schema}.jobs returning *)
+      select to_jsonb(job) - 'seq' as row from job`);
+    const { spec: _, run: __, ...columns } = rows[0].row;
+    const record = jobOf(rows[0].row);
+    const { unchecked, given, ...spec } = readJob(record).job.spec as EnqueuedSpec;
+    const { uid, ...facts } = factsOf(record);
+    return { columns, spec, given: given?.toSorted(), facts, hasUid: uid !== undefined };
+  };
+  const defaults = fc.option(fc.record(policyOf(seconds), { requiredKeys: [] }));
+  const law = fc.asyncProperty(defaults, options, async (defaults, [policy, start]) => {
+    await admin.query(`delete from ${schema}.handlers`);
+    const work = "Mail.send";
+    let now = Date.now();
+    const store = () => postgresStore(pool, { schema, now: () => now });
+    const handlers = { [work]: { handler() {}, defaults } };
+    const worker = defaults && createScheduler({ store: store(), work: handlers as never });
+    await worker?.runDue().finally(() => worker.stop());
+    const given = { ...policy, ...start, id: "a", namespace: "eu" };
+    await admin.query(`select ${schema}.enqueue($1, '[1]', $2)`, [work, given]);
+    const fromSql = await takeJob();
+    const isExpired = [given.activeDeadlineSeconds, given.attemptDeadlineSeconds].includes(-5);
+    now = fromSql.columns.created_at + (isExpired ? 1_000 : 0);
+    const web = createScheduler({ store: store(), work: {} });
+    const { namespace, ...job } = { ...given, work, input: [1] };
+    await web.enqueue(job as never, { namespace }).finally(() => web.stop());
+    expect(fromSql).toEqual(await takeJob());
+  });
+  await fc.assert(law, { numRuns: 15 * Number(process.env.FC_RUNS ?? 20) });
+}, 600_000);

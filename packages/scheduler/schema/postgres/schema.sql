@@ -284,10 +284,8 @@ create index requests_of_key on requests (name,
         '/' || (options::jsonb ->> 'unique'))), seq)
   where (('unique:' || namespace) || coalesce('#' || (options::jsonb ->> 'digest'),
       '/' || (options::jsonb ->> 'unique'))) is not null;
-create constraint trigger restore_place_on_delete after delete on requests deferrable initially
-  deferred for each row
-  when (old.kind = 'job' and current_setting('mesh.is_page_ordered', true) is distinct from 'false')
-  execute function restore_place();
+create trigger perform_before_insert before insert on requests for each row
+  execute function perform_request();
 
 create table rollups (
   step_ms integer not null,

@@ -6,7 +6,6 @@ import { type JobDetails, type JobReports, jobDetails, jobReports } from "../ins
 import { checkNoOwner, possibleOwner, recordOfJob, recordsOfJobs } from "../jobs/enqueue.ts";
 import { checkStoredInput } from "../jobs/input-checks.ts";
 import {
-  behindRequests,
   checkSameWork,
   type Enqueued,
   insertJobs,
@@ -169,7 +168,7 @@ export function jobCalls<W extends WorkByName>(
       const runtime = await ready();
       const { store, definitions } = runtime;
       const work = expectedWork(definitions, options);
-      const [found] = await store.mailbox.loadJobs([key], true);
+      const [found] = await store.mailbox.loadJobs([key]);
       if (found === undefined || (work ?? found.record.work) !== found.record.work)
         return undefined;
       const { record, mayHaveUnread } = found;
@@ -339,13 +338,7 @@ export function manageCalls(
 
 /** A caller's id can be reused once its Job is removed, so such a Job also gets a uid. */
 function newJob(runtime: Runtime, job: EnqueuedJob, namespace: string): JobRecord {
-  const record = recordOfJob(
-    runtime,
-    job,
-    namespace,
-    job?.id === undefined ? undefined : runtime.newId(),
-  );
-  return behindRequests(runtime, record);
+  return recordOfJob(runtime, job, namespace, job?.id === undefined ? undefined : runtime.newId());
 }
 
 /** Creates the record of a request, with the id that it had in an earlier try of its call. */

@@ -3,7 +3,6 @@ import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { rangeError, StoreError, unknownJob } from "../errors/errors.ts";
 import { type JobDetails, jobDetails } from "../inspect/views.ts";
 import { type UnreadView, unreadView } from "../inspect/wait-views.ts";
-import { expectedJobs } from "../jobs/requests.ts";
 import type { JobId } from "../model/enqueued-job.ts";
 import { isInHandler } from "../model/handler-frame.ts";
 import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
@@ -71,8 +70,6 @@ export function jobWaiter(ready: () => Promise<Runtime>): WaitCalls & { close():
       if (!isTerminalJob(record.status as JobStatus)) open.add(keyText(record));
       else finished.set(keyText(record), { record, view: await unreadView(store, job) });
     }
-    const missing = ended.filter((key) => !open.has(keyText(key)) && !finished.has(keyText(key)));
-    for (const key of await expectedJobs(runtime, missing)) open.add(key);
     for (const { key, settle } of asked.filter((waiter) => !open.has(keyText(waiter.key)))) {
       const job = finished.get(keyText(key));
       if (job === undefined) settle(Promise.reject(unknownJob(key)));

@@ -4,18 +4,12 @@ import { applyDeadlines, applyRetention, type ExemptJobs } from "../jobs/mainten
 import { latestRunKeys } from "../jobs/retention.ts";
 import { sendEvents } from "../jobs/transitions.ts";
 import { earliest } from "../model/collections.ts";
-import {
-  factsOf,
-  newRecord,
-  type RunFacts,
-  readJob,
-  type WorkSpec,
-  type WorkState,
-} from "../model/job-state.ts";
+import { factsOf, newRecord, type RunFacts, readJob, type WorkState } from "../model/job-state.ts";
 import * as phase from "../model/phase.ts";
 import { type JobKey, type JobRecord, type JobWrite, keyText } from "../model/records.ts";
 import { runKeysOf } from "../model/schedule.ts";
 import { bytesOf } from "../model/sizes.ts";
+import type { WorkSpec } from "../model/spec.ts";
 import { resumingWrite } from "../model/writes.ts";
 import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";

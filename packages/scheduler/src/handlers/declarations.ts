@@ -1,8 +1,8 @@
 import type { FlowLimits } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import type { JobDefaults, WorkDefinition } from "../model/handler.ts";
+import { storablePolicy } from "../model/spec.ts";
 import type { HandlerRecord, WorkerRecord } from "../stores/flow.ts";
-import { storablePolicy } from "../validation/durations.ts";
 
 // The limits and defaults that a worker stores for its handlers and queues, and which worker's
 // version applies if several differ.

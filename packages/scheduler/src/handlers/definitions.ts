@@ -11,11 +11,11 @@ import type {
 } from "../model/handler.ts";
 import type { WorkByName } from "../model/handler-context.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
+import { storablePolicy } from "../model/spec.ts";
 import type { Definitions } from "../runtime/context.ts";
 import type { HandlerRecord } from "../stores/flow.ts";
 import { isUndeclared, keepOverride, queueDirectory } from "../stores/queue-directory.ts";
 import type { InternalStore } from "../stores/store.ts";
-import { storablePolicy } from "../validation/durations.ts";
 import { checkRegistration } from "../validation/handlers.ts";
 import { parseValue } from "../validation/schema.ts";
 import {
@@ -102,18 +102,10 @@ export function definitionsOf(
     const defaults = handlers.has(job.work) ? undefined : own.described.get(job.work)?.defaults;
     return defaults === undefined ? job : mergeDefaults(job, storablePolicy(defaults));
   };
-  const withDeclared: Definitions["withDefaults"] = (job) => {
-    const defaults = (handlers.has(job.work) ? own.defaults : stored).get(job.work);
-    return defaults === undefined ? job : mergeDefaults(job, defaults);
-  };
-  const awaitsDeclared: Definitions["awaitsDefaults"] = ({ work, backoffLimit }) => {
-    if (handlers.has(work) || stored.has(work)) return undefined;
-    return backoffLimit === undefined ? "all" : "exceptBackoffLimit";
-  };
   const isKnown = (name: string): boolean =>
     handlers.has(name) ||
     performance.now() - readAt < (stored.has(name) ? CACHE_MS : UNKNOWN_CACHE_MS);
-  const definitions: Definitions = {
+  return {
     handlers,
     register(added, options) {
       checkRegistration(own, added, options);
@@ -159,13 +151,15 @@ export function definitionsOf(
       });
       return reading;
     },
-    withDefaults: (job) => withDeclared(withContract(job)),
-    awaitsDefaults: (job) => awaitsDeclared(withContract(job)),
-    withoutContracts: () => ({
-      ...definitions,
-      withDefaults: withDeclared,
-      awaitsDefaults: awaitsDeclared,
-    }),
+    withDefaults(given) {
+      const job = withContract(given);
+      const defaults = (handlers.has(job.work) ? own.defaults : stored).get(job.work);
+      return defaults === undefined ? job : mergeDefaults(job, defaults);
+    },
+    awaitsDefaults(job) {
+      if (handlers.has(job.work) || stored.has(job.work)) return undefined;
+      return withContract(job).backoffLimit === undefined ? "all" : "exceptBackoffLimit";
+    },
     defaultsOf: (name) => own.defaults.get(name),
     limitsOf: (name) => JSON.parse(directory.find(name).limits ?? "{}"),
     hasOnFailed: (name) => (handlers.has(name) ? own.hooks : storedHooks).has(name),
@@ -220,7 +214,6 @@ export function definitionsOf(
       }
     },
   };
-  return definitions;
 }
 
 /**

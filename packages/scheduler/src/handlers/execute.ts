@@ -1,4 +1,5 @@
 import { PermanentError } from "../errors/errors.ts";
+import { sqlCallProblem } from "../jobs/enqueue.ts";
 import type { AttemptEnding } from "../jobs/transitions.ts";
 import type { Handler, JobContext, Middleware, WorkDefinition } from "../model/handler.ts";
 import type { AnyHandler } from "../model/handler-context.ts";
@@ -6,7 +7,7 @@ import { asMeshHandler } from "../model/handler-frame.ts";
 import { helpFor, isObservable } from "../model/lost-values.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { parseValue } from "../validation/schema.ts";
-import { contextOf, enterHandler } from "./context.ts";
+import { attemptNumber, contextOf, enterHandler } from "./context.ts";
 import { endHandler, failureOf } from "./ending.ts";
 import { encodeResult, parseResult } from "./execution/contracts.ts";
 import { SNOOZE } from "./execution/errors.ts";
@@ -22,7 +23,10 @@ export function execute(handler: Handler, execution: Execution): void {
   const context = contextOf(execution);
   const own = ownFunctions.get(handler);
   execution.watcher = watcherOf(own ?? handler, record);
-  const invoke = (): unknown => (handler as Handler<unknown>)(context);
+  const invoke = (): unknown => {
+    checkSqlCall(execution);
+    return (handler as Handler<unknown>)(context);
+  };
   const run = own ? invoke : () => enterHandler(context, invoke);
   const traced = around && (() => around(context, record, () => asMeshHandler(run), execution));
   // The handler runs outside the worker's async context. So does a lazy thenable that it returns,
@@ -42,6 +46,17 @@ export function execute(handler: Handler, execution: Execution): void {
     },
     (error: unknown) => end(failureOf(error)),
   );
+}
+
+/** Fails the first attempt of an invalid Job from SQL. A retry runs it with its handler's defaults. */
+function checkSqlCall({ runtime, record, spec }: Execution): void {
+  const reason = sqlCallProblem(record, spec);
+  if (reason === undefined || attemptNumber(record) > 1) return;
+  const { namespace, id: jobId, work } = record;
+  const message = `the Job ${jobId} for ${work} from SQL cannot run: ${reason}`;
+  const problem = { type: "job.problem", code: "requestRejected", reason, message } as const;
+  runtime.emit({ ...problem, at: runtime.store.now(), namespace, jobId, work });
+  throw new PermanentError(`the call in SQL was invalid: ${reason}`);
 }
 
 function successOf(execution: Execution, value: unknown): AttemptEnding {

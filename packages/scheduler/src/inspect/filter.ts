@@ -7,9 +7,10 @@ import { lastErrorOf } from "../jobs/error-pattern.ts";
 import { earliest } from "../model/collections.ts";
 import type { When } from "../model/enqueued-job.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
-import { factsOf, storedState, type WorkSpec } from "../model/job-state.ts";
+import { factsOf, storedState } from "../model/job-state.ts";
 import { isRetrying, queuedStateOf } from "../model/phase.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
+import type { WorkSpec } from "../model/spec.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { type JobPosition, type JobScan, matchesOptional } from "../stores/listing.ts";
 import {

@@ -4,11 +4,12 @@ import type { JobStatus } from "@mesh/jobs";
 import type { At, Attempt, JobLink, JobPage, JobRow, QueueJobPage, RunRow } from "@mesh/views";
 import { unknownJob } from "../errors/errors.ts";
 import { readAttempts } from "../jobs/attempts.ts";
-import { factsOf, parentOf, readJob, type WorkSpec, type WorkState } from "../model/job-state.ts";
+import { factsOf, parentOf, readJob, type WorkState } from "../model/job-state.ts";
 import { explainCause } from "../model/losses.ts";
 import { dueAtOf, isDue, isRemote, leaseExpiredAt, nodeOf } from "../model/phase.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import { scheduleLabel } from "../model/schedule.ts";
+import type { WorkSpec } from "../model/spec.ts";
 import { decodeOutcome } from "../model/values.ts";
 import {
   callPrefixOf,

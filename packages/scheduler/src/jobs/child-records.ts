@@ -10,7 +10,7 @@ import { queueDirectory } from "../stores/queue-directory.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { checkNoOwner, possibleOwner, recordOfJob, recordsOfJobs } from "./enqueue.ts";
 import { checkStoredInput } from "./input-checks.ts";
-import { behindRequests, keyHolders } from "./insert.ts";
+import { keyHolders } from "./insert.ts";
 import { checkOrder } from "./ordered-children.ts";
 
 const MAX_CHILDREN = 10_000;
@@ -49,8 +49,7 @@ export async function childRecords(
     }
     const id = childIdOf(call, index);
     const child = { id, trace, parent: { id: parent.id, call, index, depth, run } };
-    const record = recordOfJob(runtime, job, parent.namespace, job?.id && id, child);
-    return behindRequests(runtime, record);
+    return recordOfJob(runtime, job, parent.namespace, job?.id && id, child);
   };
   const records = recordsOfJobs(jobs, recordOf, "children");
   for (const [index, record] of records.entries()) {

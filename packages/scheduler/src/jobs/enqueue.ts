@@ -5,19 +5,23 @@ import { deadlineWithDelay } from "@mesh/jobs/internal";
 import { rangeError, typeError } from "../errors/errors.ts";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import { DEFAULT_INPUT_BYTES, encodeInput } from "../model/input.ts";
-import { newRecord, type RunFacts, type WorkSpec } from "../model/job-state.ts";
+import { newRecord, type RunFacts } from "../model/job-state.ts";
 import { asBlocked } from "../model/phase.ts";
 import type { JobKey, JobRecord, ScheduleRecord } from "../model/records.ts";
-import type { Runtime } from "../runtime/context.ts";
-import type { InternalStore } from "../stores/store.ts";
 import {
+  DEFAULTED,
+  type EnqueuedSpec,
   hasPassedDeadline,
-  startAtOf,
+  nameOf,
   storablePolicy,
+  type WorkSpec,
   withoutNegative,
   withShortestDeadline,
-} from "../validation/durations.ts";
-import { checkInputSize, checkJob, DEFAULTED } from "../validation/input.ts";
+} from "../model/spec.ts";
+import type { Runtime } from "../runtime/context.ts";
+import type { InternalStore } from "../stores/store.ts";
+import { startAtOf } from "../validation/durations.ts";
+import { checkInputSize, checkJob } from "../validation/input.ts";
 
 /** Validates a Job and builds its record. Throws if the Job is invalid. */
 export function recordOfJob(
@@ -51,7 +55,7 @@ export function recordOfJob(
     debounce,
     after: givenAfter?.length ? [...new Set(givenAfter)] : undefined,
   };
-  checkIdIsFree(id);
+  if (isReserved(id)) throw reserved(id);
   const start = hasPassedDeadline(spec) ? expiredStart(spec, now) : startAfter(waits, spec, now);
   const created = createJob(start.spec, { jobId: id, namespace, now: start.createdAt });
   if (runtime.definitions) Object.assign(created.state.job.spec, { given: givenFieldsOf(job) });
@@ -70,7 +74,7 @@ export function recordOfJob(
   return start.waits.after === undefined ? record : asBlocked(record);
 }
 
-export const givenFieldsOf = (job: object): readonly string[] =>
+const givenFieldsOf = (job: object): readonly string[] =>
   DEFAULTED.filter((field) => Reflect.get(job, field) !== undefined);
 
 /** What a new Job waits for, and its spec with a deadline that counts from `createdAt`. */
@@ -94,12 +98,6 @@ function startAfter(waits: Start["waits"], spec: WorkSpec, createdAt: Instant): 
  */
 function expiredStart(spec: WorkSpec, now: Instant): Start {
   return { waits: { startAt: now }, spec: withShortestDeadline(spec), createdAt: now - 1000 };
-}
-
-/** Turns a handler's name into a valid label for `spec.name`: lowercase, at most 63 characters. */
-export function nameOf(work: string): string {
-  const label = work.toLowerCase().replace(/[^a-z0-9]+/g, "-");
-  return label.replace(/^-+/, "").slice(0, 63).replace(/-+$/, "") || "work";
 }
 
 const MAX_BATCH_JOBS = 10_000;
@@ -144,19 +142,26 @@ function prefixMessage(error: Error, prefix: string): void {
   if (stack !== undefined) error.stack = stack.replace(message, () => error.message);
 }
 
+/**
+ * Why `enqueue` would have refused a Job from SQL, if it would. SQL has given the Job another id if
+ * its own could belong to a run of an existing schedule.
+ */
+export function sqlCallProblem({ id }: JobKey, { unchecked }: EnqueuedSpec): string | undefined {
+  if (unchecked?.id === undefined) return unchecked?.problem;
+  return unchecked.id !== id || isReserved(id) ? reserved(unchecked.id).message : unchecked.problem;
+}
+
 const ENDS_IN_UUID = /[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 const SECONDS = /s(0[1-9]|[1-5]\d)$/;
 const STAMP = /(19[7-9]\d|2[01]\d\d)(\d\d)(\d\d)([01]\d|2[0-3])(\d\d)$/;
 
 /**
- * Throws for an id of the form that schedules give to their runs: runs and enqueued Jobs share one
- * id space, so the Job would displace that run. An id that ends in a UUID or in seconds passes
- * here, and is left to `checkNoOwner`.
+ * Whether the id has the form that schedules give to their runs: runs and enqueued Jobs share one id
+ * space, so the Job would displace that run. An id that ends in a UUID or in seconds is left to
+ * `checkNoOwner`.
  */
-function checkIdIsFree(id: string): void {
-  if (possibleOwner(id) !== undefined && !ENDS_IN_UUID.test(id) && !SECONDS.test(id))
-    throw reserved(id);
-}
+const isReserved = (id: string): boolean =>
+  possibleOwner(id) !== undefined && !ENDS_IN_UUID.test(id) && !SECONDS.test(id);
 
 /**
  * Throws if an existing schedule could give this id to one of its runs. An id that ends in seconds

@@ -82,7 +82,8 @@ const UUID = /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/gi;
 
 function withoutData(line: string, spec: string): string {
   const isInput = (json: string): boolean =>
-    [",", "}", "]"].some((end) => spec.includes(`:${json}${end}`));
+    // PostgreSQL writes a space after a colon.
+    [",", "}", "]"].some((end) => [":", ": "].some((colon) => spec.includes(colon + json + end)));
   return line
     .replace(QUOTED, (all, quote: string, text: string) =>
       isInput(JSON.stringify(text)) ? `${quote}*${quote}` : all,

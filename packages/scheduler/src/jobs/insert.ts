@@ -178,13 +178,6 @@ const namesOf = (job: JobRecord): readonly string[] => [
 ];
 
 /**
- * Marks a new Job so that it is not inserted while an unconverted `enqueue` call from SQL has its
- * id or key. The earlier call wins.
- */
-export const behindRequests = ({ store }: Runtime, job: JobRecord): JobRecord =>
-  lockOf(job) === undefined ? job : store.requests.yieldTo(job);
-
-/**
  * The unique keys to lock before a list is inserted. The insert takes several statements, so
  * locking in one order prevents deadlocks. A list with fewer than two ids or keys needs no locks.
  */

@@ -1,9 +1,10 @@
 import type { Instant } from "@mesh/input";
 import { deadlineOf } from "@mesh/jobs";
 import { backoffLimitOf, deadlineWithDelay } from "@mesh/jobs/internal";
-import { factsOf, flowOf, readJob, startTimesOf, type WorkSpec } from "../model/job-state.ts";
+import { factsOf, flowOf, readJob, startTimesOf } from "../model/job-state.ts";
 import { isQueued } from "../model/phase.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
+import { parseSpec, type WorkSpec } from "../model/spec.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobPosition } from "../stores/listing.ts";
 import { storeLateHooks } from "./follow-up.ts";
@@ -24,7 +25,7 @@ export const awaitsDefaults = ({ definitions }: Runtime, record: JobRecord): boo
  * placeholder until the handler's defaults are known.
  */
 export function givenSpecOf(record: JobRecord): WorkSpec {
-  const spec = JSON.parse(record.spec) as WorkSpec;
+  const spec = parseSpec(record);
   if (factsOf(record).awaitsDefaults !== "all") return spec;
   const given = { ...spec, backoffLimit: undefined };
   if (spec.backoffLimit === 0) return given;
@@ -97,7 +98,7 @@ function withLateDefaults(runtime: Runtime, record: JobRecord): JobRecord | unde
     const { priority = 0 } = filled;
     // The stored limit stays, unless the defaults have a limit or add a backoff.
     const isSameRetry = filled.backoffLimit === undefined && filled.backoff === given.backoff;
-    const backoffLimit = backoffLimitOf(isSameRetry ? JSON.parse(record.spec) : filled);
+    const backoffLimit = backoffLimitOf(isSameRetry ? parseSpec(record) : filled);
     const spec = JSON.stringify({ ...filled, backoffLimit, activeDeadlineSeconds });
     if (spec === record.spec) return undefined;
     const flow = { ...flowOf(record), priority };

@@ -1,5 +1,5 @@
-// The background pass that resolves dependencies, wakes waiting Jobs and converts requests from
-// SQL. One query tells whether any of the three has work.
+// The background pass that resolves dependencies and wakes waiting Jobs. One query tells whether
+// either has work.
 
 import { byKeyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -9,7 +9,6 @@ import { type InTurn, turns } from "../runtime/turns.ts";
 import { loadableBatches } from "../stores/batches.ts";
 import { decideBlocked } from "./blocked-jobs.ts";
 import { followNotices } from "./notices.ts";
-import { convertPage } from "./requests.ts";
 
 const PAGE = 500;
 const MAX_NOTICE_PASSES = 100;
@@ -23,18 +22,11 @@ type PassState = "more" | "waiting" | "none";
 const passes = /* @__PURE__ */ new WeakMap<Runtime, InTurn>();
 
 /**
- * Wakes Jobs whose wait is over, unblocks or ends Jobs whose dependencies have ended, and converts
- * SQL requests. Returns `more` if it should run again now, and `waiting` if it may have skipped
- * locked Jobs.
+ * Wakes Jobs whose wait is over, and unblocks or ends Jobs whose dependencies have ended. Returns
+ * `more` if it should run again now, and `waiting` if it may have skipped locked Jobs.
  */
 export function resolveDependencies(runtime: Runtime): Promise<PassState> {
-  return turnsOf(runtime)(async () => {
-    const state = await resolvePage(runtime);
-    if (!runtime.store.requests.wereSeen()) return state;
-    const left = await convertPage(runtime);
-    // Run again even if no request is left, because a converted message may have a Job to wake.
-    return state === "more" || left === "more" || left === "none" ? "more" : "waiting";
-  });
+  return turnsOf(runtime)(() => resolvePage(runtime));
 }
 
 /**

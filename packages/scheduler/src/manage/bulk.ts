@@ -5,7 +5,6 @@ import type { DashboardFilter, JobsFilter, ResolvedFilter } from "../inspect/fil
 import { formatCursor, parseCursor, selectionOf } from "../inspect/filter.ts";
 import { findJobs } from "../inspect/list.ts";
 import { resolveFilter } from "../inspect/queue-names.ts";
-import { convertAll } from "../jobs/requests.ts";
 import { type PendingEvent, sendEvents } from "../jobs/transitions.ts";
 import { sumOf } from "../model/collections.ts";
 import { parentOf, readJob } from "../model/job-state.ts";
@@ -115,7 +114,6 @@ export async function bulkStep(
 ): Promise<BulkStep> {
   const query = await resolveFilter(runtime, { ...given, searchesRow: true });
   const { status, dryRun, cursor, search, unique, error, waiting, since, until } = query;
-  if (cursor === undefined) await convertAll(runtime);
   // Jobs run again in their original order, and no cancellation lets another Job start.
   const order = verb === "cancel" ? "desc" : "asc";
   const examples: JobKey[] = [];
@@ -167,7 +165,6 @@ async function changeMatching(
   change: Change,
 ): Promise<number> {
   const { scan } = selectionOf(runtime, filter);
-  await convertAll(runtime);
   const last = { ...scan, hint: undefined, order: "desc", limit: 1 } as const;
   const [newest] = (await runtime.store.manage.scan(last)).records;
   if (newest === undefined) return 0;

@@ -5,10 +5,11 @@ import { currentTask, explainJobReason, isTerminalJob, isTerminalTask } from "@m
 import { crashIsolationMs, startWindowMs } from "@mesh/jobs/internal";
 import { summarizeError } from "@mesh/views";
 import { exitCodeOf } from "../errors/thrown.ts";
-import { factsOf, startsOf, type WorkSpec, type WorkState } from "./job-state.ts";
+import { factsOf, startsOf, type WorkState } from "./job-state.ts";
 import { explainCause, isLossMessage } from "./losses.ts";
 import type { JobRecord, ScheduleKey, ScheduleRecord } from "./records.ts";
 import { scheduleFields, scheduleLabel } from "./schedule.ts";
+import type { WorkSpec } from "./spec.ts";
 import { describeSnooze } from "./waits.ts";
 
 /** A structured event with a human-readable message. */

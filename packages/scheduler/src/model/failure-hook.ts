@@ -2,15 +2,10 @@ import type { Instant } from "@mesh/input";
 import { createJob, currentTask, failureReasonOf } from "@mesh/jobs";
 import { ttlSecondsOf } from "@mesh/jobs/internal";
 import { copyOfInput } from "./input.ts";
-import {
-  type FailureReport,
-  newRecord,
-  startsOf,
-  type WorkSpec,
-  type WorkState,
-} from "./job-state.ts";
+import { type FailureReport, newRecord, startsOf, type WorkState } from "./job-state.ts";
 import { explainCause } from "./losses.ts";
 import type { JobRecord } from "./records.ts";
+import type { WorkSpec } from "./spec.ts";
 import { keepSecondsOf, type Retention } from "./writes.ts";
 
 // A definition's `onFailed` runs as a Job of its own, which is stored in the same transaction as

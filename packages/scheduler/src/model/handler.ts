@@ -1,7 +1,7 @@
 import type { FlowLimits } from "@mesh/concurrency";
 import type { JobPolicy, JobReason } from "@mesh/jobs";
-import type { WorkSpec } from "./job-state.ts";
 import type { JobRecord } from "./records.ts";
+import type { WorkSpec } from "./spec.ts";
 import type { Stored } from "./values.ts";
 
 /** The argument of a handler. */

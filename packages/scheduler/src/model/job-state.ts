@@ -1,15 +1,7 @@
 import type { Interval, ScheduleState } from "@mesh/concurrency";
 import type { Debounce } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
-import type {
-  FailurePolicy,
-  JobEvent,
-  JobPolicy,
-  JobReason,
-  JobState,
-  Task,
-  Transition,
-} from "@mesh/jobs";
+import type { FailurePolicy, JobEvent, JobReason, JobState, Task, Transition } from "@mesh/jobs";
 import { currentTask, parseJobState, transitionJob } from "@mesh/jobs";
 import type { DependencyFailurePolicy } from "@mesh/jobs/internal";
 import {
@@ -21,24 +13,7 @@ import {
 import type { TypeMarks } from "./encoder.ts";
 import { flowColumns, NO_GROUP } from "./flow-keys.ts";
 import type { FlowColumns, JobRecord } from "./records.ts";
-
-/** A Job's policy, handler and input. */
-export interface WorkSpec extends JobPolicy {
-  readonly work: string;
-  readonly input?: unknown;
-  /** An attempt that is lost with its worker counts against `backoffLimit`. */
-  readonly countsLost?: boolean | undefined;
-  /** Higher starts first, among the due Jobs of its handler and group. 0 by default. */
-  readonly priority?: number | undefined;
-  /** Typically a tenant. The groups of a handler take turns, and can have limits. */
-  readonly group?: string | undefined;
-}
-
-/** The spec of an enqueued Job, as it is stored. */
-export interface EnqueuedSpec extends WorkSpec {
-  /** The fields that its caller gave, of those that can have defaults. All of them if absent. */
-  readonly given?: readonly string[] | undefined;
-}
+import { parseSpec, type WorkSpec } from "./spec.ts";
 
 export type WorkState = JobState<WorkSpec>;
 
@@ -237,12 +212,13 @@ const play = (state: WorkState, event: JobEvent): WorkState =>
   transitionJob(state, event).state ?? state;
 
 /** The state that `createJob` made. The spec is not checked again: the rules may have changed. */
-function freshState({ namespace, id, spec, createdAt }: JobRecord): WorkState {
+function freshState(record: JobRecord): WorkState {
+  const { namespace, id, createdAt } = record;
   const taskId = `${id}-1`;
   const job: WorkState["job"] = {
     id,
     namespace,
-    spec: specOf(spec),
+    spec: specOf(record),
     status: "pending",
     attempts: 1,
     ignoredFailures: 0,
@@ -262,11 +238,11 @@ function freshState({ namespace, id, spec, createdAt }: JobRecord): WorkState {
   return { v: 1, job, tasks: [task] };
 }
 
-function pastState({ history, spec }: JobRecord): WorkState {
-  const { job, tasks } = parseHistory(history as string);
+function pastState(record: JobRecord): WorkState {
+  const { job, tasks } = parseHistory(record.history as string);
   // The parser would copy the input, and count it against its bounds on size and depth.
-  const whole = specOf(spec);
-  const { input: _, dates: __, types: ___, ...policy } = whole as WorkSpec & TypeMarks;
+  const whole = specOf(record);
+  const { input, dates, types, ...policy } = whole as WorkSpec & TypeMarks;
   const state = parseJobState<WorkSpec>({ v: 1, job: { ...job, spec: policy }, tasks });
   return { ...state, job: { ...state.job, spec: whole } };
 }
@@ -287,8 +263,8 @@ export function refusalsOf({ history }: Pick<JobRecord, "history">): Refusals | 
   return JSON.parse(history.slice(REFUSALS_PREFIX.length, history.indexOf("}") + 1));
 }
 
-function specOf(text: string): WorkSpec {
-  const spec = JSON.parse(text) as WorkSpec;
+function specOf(record: JobRecord): WorkSpec {
+  const spec = parseSpec(record);
   if (spec.countsLost) return spec;
   return Object.assign(spec, { failurePolicy: forgiving(spec.failurePolicy) });
 }

@@ -2,8 +2,8 @@ import { createHash } from "node:crypto";
 import { parseScheduleState, type ScheduleState } from "@mesh/concurrency";
 import { DEPLOY_MS } from "@mesh/concurrency/internal";
 import { type Instant, isLabel } from "@mesh/input";
-import type { WorkSpec } from "./job-state.ts";
 import type { JobKey, ScheduleFacts, ScheduleKey, ScheduleRecord } from "./records.ts";
+import type { WorkSpec } from "./spec.ts";
 
 export const MAX_SCHEDULE_NAME = 100;
 const MAX_STORED_NAME = 40;
@@ -93,3 +93,8 @@ export function withNames(
 
 /** An instant in UTC, without its seconds if there are none. */
 export const utc = (at: Instant): string => new Date(at).toISOString().replace(/:00\.000Z$/, "Z");
+
+/** Matches the ids that a schedule can give to its runs, and captures its name. For SQL. */
+export const RUN_ID_PATTERN =
+  "^(.+)-(?:19[7-9][0-9]|2[01][0-9]{2})(?:0[1-9]|1[0-2])(?:0[1-9]|[12][0-9]|3[01])" +
+  "(?:[01][0-9]|2[0-3])[0-5][0-9](?:s(?:0[1-9]|[1-5][0-9]))?$";

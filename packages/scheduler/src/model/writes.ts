@@ -16,11 +16,11 @@ import {
   refusalsOf,
   startsOf,
   storedState,
-  type WorkSpec,
   type WorkState,
 } from "./job-state.ts";
 import { dueAtOf, isClaimed, isFinished, isQueued, isRemote, remoteMark } from "./phase.ts";
 import type { JobRecord, JobWrite, KeptJobs } from "./records.ts";
+import type { WorkSpec } from "./spec.ts";
 
 /** Periods of retention in days, for each status of a finished Job and for a schedule's history. */
 export type KeepDays = Partial<

@@ -22,10 +22,7 @@ const BESIDE_SAMPLE = 5_000;
 /** A handler with fewer Jobs in the sample is read directly. */
 const MIN_SAMPLE = 50;
 
-/**
- * Takes the number of queued Jobs by handler, and reads a bounded number of them. `hasRequests` is
- * set for a store in which some of them can still be requests from SQL.
- */
+/** Takes the number of queued Jobs by handler, and reads a bounded number of them. */
 export async function takeCensus(
   monitor: Pick<MonitorStore, "countQueued" | "sampleQueued">,
   queued: ReadonlyMap<string, number>,
@@ -39,18 +36,13 @@ export async function takeCensus(
     sizeOf(work) > exactSize && totalOf(sample.get(work) ?? []) >= MIN_SAMPLE;
   const others = works.filter((work) => !isSampled(work));
   const limit = isSmall ? MAX_EXACT : fairShare(others.map(sizeOf), BESIDE_SAMPLE);
-  const count = async (names: readonly string[], most: number): Promise<QueuedCount[]> =>
-    names.length === 0 ? [] : [...(await monitor.countQueued(names, most))];
-  const counted = await count(others, limit);
-  const direct = byHandler(counted.filter((row) => !row.requested));
-  // The sample has no requests from SQL, and a limit of 0 reads nothing else.
-  const ofSampled = await count(works.filter(isSampled), 0);
-  const requested = byHandler([...counted, ...ofSampled].filter((row) => row.requested));
+  const direct = byHandler(others.length === 0 ? [] : await monitor.countQueued(others, limit));
   // A store may share one bound among the blocked Jobs of all handlers.
   const hasManyBlocked =
     totalOf([...sample.values()].flat().filter(({ state }) => state === "dependency")) >=
     MIN_SAMPLE;
-  const ofStored = (work: string, size: number): Census => {
+  const censusOf = (work: string): Census => {
+    const size = sizeOf(work);
     const rows = (isSampled(work) ? sample : direct).get(work) ?? [];
     if (!isSampled(work)) {
       // If all were read, a difference only means that Jobs have started since they were counted.
@@ -63,13 +55,6 @@ export async function takeCensus(
       return { rows: merged([...rows, ...estimated]), unexamined: 0, isEstimate: true };
     }
     return { rows: scaled(rows, size / totalOf(rows)), unexamined: 0, isEstimate: true };
-  };
-  const censusOf = (work: string): Census => {
-    const added = requested.get(work) ?? [];
-    const stored = ofStored(work, Math.max(0, sizeOf(work) - totalOf(added)));
-    if (added.length === 0) return stored;
-    const isEstimate = stored.isEstimate || added.some((row) => row.requested === "estimated");
-    return { ...stored, rows: merged([...stored.rows, ...added]), isEstimate };
   };
   return new Map(works.map((work) => [work, censusOf(work)]));
 }

@@ -9,8 +9,9 @@ import type {
   WorkDefinition,
 } from "../model/handler.ts";
 import type { EnqueueOptions, WorkByName } from "../model/handler-context.ts";
-import type { RunFacts, WorkSpec } from "../model/job-state.ts";
+import type { RunFacts } from "../model/job-state.ts";
 import type { JobRecord, KeptRecords } from "../model/records.ts";
+import type { WorkSpec } from "../model/spec.ts";
 import type { Scrub } from "../model/values.ts";
 import type { KeepDays, Retention } from "../model/writes.ts";
 import type { ServedQueue } from "../stores/exchange.ts";
@@ -114,8 +115,6 @@ export interface Definitions {
   refresh(works?: readonly string[], transaction?: unknown): Promise<void> | undefined;
   /** The Job or template with its handler's defaults in the fields that it leaves out. */
   withDefaults<T extends { readonly work: string }>(job: T): T;
-  /** The same with only the defaults that workers declare, which all processes agree on. */
-  withoutContracts(): Definitions;
   /** The defaults of a handler of this process. */
   defaultsOf(work: string): JobDefaults | undefined;
   /** That fact of a new Job. Undefined if a worker is known to have declared its handler. */

@@ -16,7 +16,7 @@ import { withFollowUp } from "../jobs/follow-up.ts";
 import { endOf } from "../jobs/transitions.ts";
 import type { RecordedOutcome, SchedulerEvent } from "../model/events.ts";
 import { jobEvents, outcomesOf } from "../model/events.ts";
-import type { WorkSpec, WorkState } from "../model/job-state.ts";
+import type { WorkState } from "../model/job-state.ts";
 import { factsOf, historyOf, newRecord, readJob } from "../model/job-state.ts";
 import { lossOf } from "../model/losses.ts";
 import {
@@ -36,6 +36,7 @@ import type {
   ScheduleRecord,
 } from "../model/records.ts";
 import { type JobTemplate, stateOf } from "../model/schedule.ts";
+import type { WorkSpec } from "../model/spec.ts";
 import { advanceJob } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { isRecovering } from "../runtime/loop.ts";

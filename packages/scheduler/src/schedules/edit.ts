@@ -24,7 +24,6 @@ import { checkStoredInput } from "../jobs/input-checks.ts";
 import type { When } from "../model/enqueued-job.ts";
 import { passedOverEvent } from "../model/events.ts";
 import { DEFAULT_INPUT_BYTES, encodeInput } from "../model/input.ts";
-import type { WorkSpec } from "../model/job-state.ts";
 import type {
   LedgerRecord,
   Pause,
@@ -42,8 +41,9 @@ import {
   stateOf,
   utc,
 } from "../model/schedule.ts";
+import type { WorkSpec } from "../model/spec.ts";
+import { storablePolicy } from "../model/spec.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { storablePolicy } from "../validation/durations.ts";
 import { checkCronJob, checkSize } from "../validation/input.ts";
 import { instantOf, optionalInstantOf } from "../validation/instants.ts";
 import { spanOf } from "./preview.ts";

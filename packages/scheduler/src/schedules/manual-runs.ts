@@ -18,7 +18,6 @@ import { keyHolders } from "../jobs/insert.ts";
 import { givenSpecOf } from "../jobs/late-defaults.ts";
 import { decodeInput, MAX_INPUT_BYTES } from "../model/input.ts";
 import {
-  type EnqueuedSpec,
   factsOf,
   flowOf,
   historyOf,
@@ -37,9 +36,9 @@ import type {
   ScheduleRecord,
 } from "../model/records.ts";
 import { stateOf } from "../model/schedule.ts";
+import { DEFAULTED, type EnqueuedSpec } from "../model/spec.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { randomId } from "../runtime/ids.ts";
-import { DEFAULTED } from "../validation/input.ts";
 import { templateOf } from "./decide.ts";
 import { editSchedule } from "./edit.ts";
 
@@ -189,7 +188,7 @@ export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<st
   const { id, namespace } = record;
   // An earlier release copies `hasOnFailed` into a spec, with the stored defaults of its handler.
   const stored = givenSpecOf(record) as EnqueuedSpec & { readonly hasOnFailed?: true };
-  const { name: _, hasOnFailed: __, given = DEFAULTED, ...job } = decodeInput(stored);
+  const { name, hasOnFailed, unchecked, given = DEFAULTED, ...job } = decodeInput(stored);
   const { store } = runtime;
   const { unique, debounce, failure } = factsOf(record);
   if (mayLackDependencies(record)) {

@@ -1,12 +1,11 @@
 import { applyDeadlines, applyRetention, EXPIRY_LAG_MS, unknownWork } from "../jobs/maintenance.ts";
-import { startConverter } from "../jobs/requests.ts";
 import { startResolver } from "../jobs/resolver.ts";
 import type { Handler } from "../model/handler.ts";
 import { systemClock, waitAtMost } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { startLoop } from "../runtime/loop.ts";
 import { scheduleDecider } from "../schedules/tick.ts";
-import { HAS_DEPENDENCIES, HAS_NOTICES, HAS_REQUESTS } from "../stores/notifications.ts";
+import { HAS_DEPENDENCIES, HAS_NOTICES } from "../stores/notifications.ts";
 import type { WorkerOptions } from "../worker/state.ts";
 import { startWorker, type Worker } from "../worker/worker.ts";
 import type { SchedulerOptions } from "./options.ts";
@@ -73,7 +72,6 @@ export function startBackground(runtime: Runtime, options: WorkerOptions): Backg
   // First, for a pool may be too small for it.
   let unsubscribe: (() => void) | undefined = store.onNews((topic, works, ticket) => {
     if (topic === "jobs") {
-      if (works?.includes(HAS_REQUESTS) && rotation.hasTurn(ticket)) converter.wake();
       worker.wake(works, ticket);
       const needsPass = works?.some((name) => name === HAS_DEPENDENCIES || name === HAS_NOTICES);
       if ((needsPass ?? true) && rotation.hasTurn(ticket)) resolver.wake();
@@ -89,7 +87,6 @@ export function startBackground(runtime: Runtime, options: WorkerOptions): Backg
     rotation.startUpkeep(scheduleDecider(runtime)),
   );
   const resolver = startResolver(runtime, { rotation });
-  const converter = startConverter(runtime, worker.wake);
   const deadlines = rotation.startUpkeep(() => applyDeadlines(runtime), { isOnlyInTurn: true });
   const retention = rotation.startUpkeep(() => applyRetention(runtime, EXPIRY_LAG_MS), {
     isOnlyInTurn: true,
@@ -100,7 +97,7 @@ export function startBackground(runtime: Runtime, options: WorkerOptions): Backg
     worker,
     async stop(drainMs) {
       endGauges?.();
-      const loops = [...deciders, deadlines, retention, resolver, converter, unknown].map((loop) =>
+      const loops = [...deciders, deadlines, retention, resolver, unknown].map((loop) =>
         loop.stop(),
       );
       await withinGrace(Promise.all([...loops, worker.stop(drainMs)]), (graceMs + drainMs) / 1000);

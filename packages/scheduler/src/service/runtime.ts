@@ -1,6 +1,5 @@
 import { lazySystemZones } from "@mesh/zones";
 import { periodRenewer, periodsOf } from "../jobs/keep-days.ts";
-import { convertInLookups } from "../jobs/requests.ts";
 import type { SchedulerEvent } from "../model/events.ts";
 import { ownerOfHook } from "../model/failure-hook.ts";
 import type { WorkByName } from "../model/handler-context.ts";
@@ -101,7 +100,6 @@ export function storeOpener(runtime: Runtime): {
   const begin = (): Promise<Runtime> => {
     observed ??= withTelemetry(runtime).then((loaded) => {
       current = loaded;
-      convertInLookups(loaded);
       isObserved = true;
       return loaded;
     });

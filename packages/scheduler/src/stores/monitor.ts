@@ -65,11 +65,6 @@ export interface QueuedCount extends Scope {
   readonly count: number;
   /** The earliest `dueSince` of these Jobs, if they are due. */
   readonly dueSince?: Instant | undefined;
-  /**
-   * Set if these Jobs were enqueued from SQL and are not converted yet, and says whether their
-   * count is exact. They do not count against the `limit` of `countQueued`.
-   */
-  readonly requested?: "counted" | "estimated" | undefined;
 }
 
 export type RefusedJob = Pick<JobRecord, "namespace" | "id" | "work" | "history">;

@@ -20,8 +20,6 @@ export const HAS_DEPENDENCIES = "";
  * PostgreSQL reports the latter.
  */
 export const HAS_NOTICES = "\t";
-/** A flag in a notification's list of handlers: `enqueue` or `send` was called from SQL. */
-export const HAS_REQUESTS = "\r";
 /** A flag in a notification's list of handlers: every worker should claim, not only one. */
 export const EVERY_WORKER = "\n";
 

@@ -32,7 +32,6 @@ import type {
 } from "./listing.ts";
 import type { MonitorStore } from "./monitor.ts";
 import type { NewsListener, PeerChannel, StoreWarning } from "./notifications.ts";
-import type { RequestStore } from "./requests.ts";
 import type { SweepStore } from "./sweeps.ts";
 import type { Mailbox, WaitStore } from "./waits.ts";
 
@@ -61,7 +60,6 @@ export interface InternalStore extends Store {
   readonly jobData: JobDataStore;
   readonly waits: WaitStore;
   readonly mailbox: Mailbox;
-  readonly requests: RequestStore;
   readonly sweeps: SweepStore;
   readonly transactions: CallerTransactions;
   readonly clock: StoreClock;

@@ -35,9 +35,6 @@ export const MAX_UNREAD = 1_000;
 /** The size limit of a message. It equals that of a step's result, which a message becomes. */
 export const MAX_MESSAGE_BYTES = 64 * 1024;
 
-/** The name of the `log` entry that records which messages from SQL were refused. */
-export const REFUSALS_LOG = "messages";
-
 /**
  * An expired Job that a parent or dependent still needs is kept, and checked again after a delay.
  * The delay is the time since the Job ended, clamped to this range.
@@ -110,21 +107,14 @@ export interface Mailbox {
     job: JobKey,
     message: Message,
     transaction: unknown,
-    sentAt?: Instant,
   ): Promise<{
     readonly status: "sent" | "repeated" | "unknown" | "finished" | "full";
     readonly isLate?: boolean;
   }>;
-  /**
-   * The Job's unread messages, oldest first. A message sent from SQL is skipped while another
-   * transaction has locked its request, unless `awaitsRequests` asks to wait for that lock.
-   */
-  unread(job: JobRecord, awaitsRequests?: boolean): Promise<readonly UnreadMessage[]>;
-  /**
-   * Like `store.loadJobs`, with facts about each Job's messages and no additional statement.
-   * `awaitsRequests` has the same meaning as for `unread`.
-   */
-  loadJobs(keys: readonly JobKey[], awaitsRequests?: boolean): Promise<readonly JobWithMail[]>;
+  /** The Job's unread messages, oldest first. */
+  unread(job: JobRecord): Promise<readonly UnreadMessage[]>;
+  /** Like `store.loadJobs`, with facts about each Job's messages and no additional statement. */
+  loadJobs(keys: readonly JobKey[]): Promise<readonly JobWithMail[]>;
   /**
    * Up to `limit` Jobs that have a `Notice`, which is a stored request to check the Job. It locks
    * nothing, so a read-only role may call it.

@@ -7,7 +7,7 @@ import { isContract } from "../model/contract.ts";
 import { ownerOfHook } from "../model/failure-hook.ts";
 import type { RegisterOptions, WorkDefinition } from "../model/handler.ts";
 import type { WorkByName } from "../model/handler-context.ts";
-import { storablePolicy } from "./durations.ts";
+import { storablePolicy } from "../model/spec.ts";
 import { anyValue, check, keyName, satisfying, TEMPLATE, workName } from "./input.ts";
 import { queueLimits, queueMembers } from "./queues.ts";
 

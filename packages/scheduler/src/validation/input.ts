@@ -15,8 +15,8 @@ import {
 import { rangeError, typeError } from "../errors/errors.ts";
 import { sizeRefusal } from "../model/encoder.ts";
 import { DEFAULT_INPUT_BYTES, type InputLimit, inputTooLarge } from "../model/input.ts";
-import type { WorkSpec } from "../model/job-state.ts";
 import { DEFAULT_NAMESPACE } from "../model/records.ts";
+import type { WorkSpec } from "../model/spec.ts";
 import { duration, oneStart } from "./durations.ts";
 
 export type { When } from "../model/enqueued-job.ts";
@@ -78,11 +78,6 @@ export const TEMPLATE = {
   priority,
   group: keyName,
 } satisfies Record<Exclude<keyof WorkSpec, "work" | "name">, Check>;
-
-/** The fields for which a handler can have defaults. */
-export const DEFAULTED: readonly string[] = /* @__PURE__ */ Object.keys(TEMPLATE).filter(
-  (field) => field !== "input" && field !== "group",
-);
 
 const MAX_DEPENDENCIES = 1_000;
 

@@ -3,9 +3,10 @@ import { deadlineOf } from "@mesh/jobs";
 import { decideStart } from "@mesh/jobs/internal";
 import type { Execution } from "../handlers/execution/execution.ts";
 import { awaitsDefaults } from "../jobs/late-defaults.ts";
-import { readJob, type WorkSpec } from "../model/job-state.ts";
+import { readJob } from "../model/job-state.ts";
 import { leaseEndOf } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
+import { parseSpec } from "../model/spec.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
 import type { WorkerState } from "./state.ts";
 
@@ -46,7 +47,7 @@ export function unrecordedStart(
   if (awaitsDefaults(worker.runtime, reserved)) return undefined;
   const record = claimedRecord(worker, reserved, reserved.version);
   try {
-    const spec = JSON.parse(record.spec) as WorkSpec;
+    const spec = parseSpec(record);
     return spec.countsLost || spec.failurePolicy ? undefined : { record, spec };
   } catch {
     // Invalid JSON: the Job takes the path with a stored start, which reports the error.

@@ -1,39 +1,62 @@
-// Calls from SQL across SIGKILL, and in large numbers.
+// Calls from SQL across an upgrade, and in large numbers.
 
 import { expect, it } from "vitest";
-import { serverUrl } from "../postgres-fixture.ts";
+import { migrate, migrationSql } from "../../src/postgres.ts";
 import { sqlCallsFixture, WAIT } from "../sql-calls-fixture.ts";
-import { buildWorkTree } from "./releases.ts";
+import { buildRelease } from "./releases.ts";
 
-const current = await buildWorkTree(["idle-worker"]);
+const released = await buildRelease("5172e100");
 
-it("a SIGKILL between a page's Jobs and its messages loses and repeats nothing", async () => {
-  const { sql, count, schema, lock, admin } = await sqlCallsFixture();
-  await sql(`select mesh.send(mesh.enqueue('mail', to_jsonb(n)), 'note', to_jsonb(n))
-    from generate_series(1, 1500) n`);
-  // The conversion of one message of the second page waits for as long as `gate` is locked.
-  await sql(`create table mesh.gate ();
-    create function mesh.pass_gate() returns trigger language plpgsql set lock_timeout = 0 as $$
-    begin perform from mesh.gate; return new; end $$;
-    create trigger pass_gate before insert on mesh.job_data
-    for each row when (new.value = '{"value":700}') execute function mesh.pass_gate()`);
-  const unlock = await lock("gate");
-  const killed = current.spawn("idle-worker", serverUrl, schema);
-  const waiting = `select from pg_locks where relation = '${schema}.gate'::regclass and not granted`;
-  await expect.poll(async () => (await admin.query(waiting)).rowCount, WAIT).toBe(1);
-  expect(await killed.kill("SIGKILL")).toBe("SIGKILL");
-  await unlock();
-  expect([await count("jobs"), await count("requests")]).toEqual([500, 2000]);
-  current.spawn("idle-worker", serverUrl, schema);
-  await expect.poll(() => count("requests"), WAIT).toBe(0);
-  const matching = `jobs j join mesh.job_data m using (namespace, id)
-    where m.value::jsonb -> 'value' = j.spec::jsonb -> 'input'`;
-  const counts = await Promise.all(["jobs", "job_data", matching].map(count));
-  expect(counts).toEqual([1500, 1500, 1500]);
+/** The fixture, on the schema of 0.5.0, whose functions store requests. */
+async function releasedFixture() {
+  const fixture = await sqlCallsFixture();
+  const { admin, schema } = fixture;
+  await admin.query(`drop schema ${schema} cascade`);
+  await released.migrate(admin, { schema });
+  return fixture;
+}
+
+it("the migration makes the stored calls in their order, and refuses none", async () => {
+  const { admin, schema, sql, enqueue, count, newWorker, inputs } = await releasedFixture();
+  await enqueue("mail", 1, { group: "a", unique: "k" });
+  await sql("select mesh.send($1, 'note')", [await enqueue("mail", "duplicate", { unique: "k" })]);
+  await sql(`select mesh.enqueue('mail', '12345678901234567890', '{"group": "a", "id": "taken"}')`);
+  await enqueue("approve", "of another handler", { id: "taken" });
+  await enqueue("mail", 3, { group: "a" });
+  const invalid = await enqueue("mail", "invalid", { backoff: { kind: "Sometimes" } });
+  await enqueue("mail", 4, { delaySeconds: 3_000 });
+  await enqueue("mail", "not due", { delaySeconds: 4_000 });
+  const approval = await enqueue("approve", null);
+  for (const value of [1, 2]) await sql("select mesh.send($1, 'approval', $2)", [approval, value]);
+  await sql("update mesh.requests set called_at = called_at - 3600000");
+  await migrate(admin, { schema });
+  expect([await count("requests"), await count("jobs")]).toEqual([0, 7]);
+  const worker = newWorker();
+  await worker.runDue({ concurrency: 1 });
+  expect(inputs.filter((input) => input !== 4)).toEqual([1, "12345678901234567890", 3]);
+  expect([inputs.length, await worker.job(invalid), await worker.job(approval)]).toMatchObject([
+    4,
+    { status: "failed", input: "invalid" },
+    { result: 1, unreadMessages: [{ name: "approval" }] },
+  ]);
+});
+
+it("a call that waits for the migration becomes a Job", async () => {
+  const { schema, sql, enqueue, count, begin, newWorker, inputs } = await releasedFixture();
+  const migration = await begin();
+  await migration.query(migrationSql({ schema }));
+  const calling = enqueue("mail", "waited");
+  const waiting =
+    "select count(*) from pg_locks where relation = 'mesh.requests'::regclass and not granted";
+  await expect.poll(() => sql(waiting), WAIT).toBe("1");
+  await migration.query("commit");
+  await calling;
+  await newWorker().runDue();
+  expect([inputs, await count("requests")]).toEqual([["waited"], 0]);
 });
 
 it("100 000 calls in one statement notify once, and become Jobs in their order", async () => {
-  const { sql, count, schema, begin, newWorker, problems } = await sqlCallsFixture();
+  const { sql, count, schema, begin } = await sqlCallsFixture();
   const listener = await begin();
   const payloads: string[] = [];
   listener.on("notification", ({ payload = "" }) => payloads.push(payload));
@@ -43,12 +66,8 @@ it("100 000 calls in one statement notify once, and become Jobs in their order",
   await listener.query(`notify ${schema}_news, 'last'`);
   await expect.poll(() => payloads, WAIT).toEqual([expect.stringMatching(/^jobs /), "last"]);
   // A subtransaction would have an id of its own.
-  expect(await count("requests r where (select xmin from mesh.requests limit 1) = r.xmin")).toBe(
-    1e5,
-  );
-  await Promise.all([newWorker({ a() {} }).start(), newWorker({ b() {} }).start()]);
-  await expect.poll(() => count("requests"), { timeout: 240_000, interval: 500 }).toBe(0);
+  expect(await count("jobs j where (select xmin from mesh.jobs limit 1) = j.xmin")).toBe(1e5);
   const inOrder = `select count(*)::int from (select (spec::jsonb -> 'input')::int as input,
     row_number() over (order by due_at, seq) as n from mesh.jobs) j where input = n`;
-  expect([await sql(inOrder), await count("jobs"), problems]).toEqual([1e5, 1e5, []]);
+  expect([await sql(inOrder), await count("jobs")]).toEqual([1e5, 1e5]);
 }, 300_000);

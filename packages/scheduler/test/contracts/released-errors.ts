@@ -84,12 +84,9 @@ export function releasedErrorsContract(released: ReleasedStore): void {
     });
   });
 
-  it.runIf(hasRequests)("two workers convert each call from SQL once, in order", async () => {
-    const { database, scheduler, connect, outcome } = await setUp();
-    const requests = () => database.query("select id from mesh.requests");
-    expect(await requests()).toHaveLength(6);
+  it.runIf(hasRequests)("makes each stored call from SQL once, in order", async () => {
+    const { scheduler, connect, outcome } = await setUp();
     await Promise.all([scheduler.start(), connect().start()]);
-    await eventually(requests).toEqual([]);
     await eventually(() => outcome("refund-7")).toEqual([
       { to: "Žarko", cents: 12.5 },
       "first",

@@ -108,7 +108,6 @@ export function releasedStepsContract(released: ReleasedStore): void {
 
   it.runIf(hasRequests)("converts the calls from SQL, with their keys and delays", async () => {
     const { database, runAt, outcomes } = await setUp();
-    expect(await database.query("select from mesh.requests")).toHaveLength(7);
     await runAt("11:39:59");
     expect(await database.query("select from mesh.requests")).toEqual([]);
     const staged = ["ask by test", "first", "second"];

@@ -6,8 +6,9 @@ import type { JobWaitFor } from "@mesh/jobs";
 import type { AttemptEnding } from "../../jobs/transitions.ts";
 import type { JobContext, StepContext, StepOptions } from "../../model/handler.ts";
 import type { HandlerContext } from "../../model/handler-context.ts";
-import { readJob, type WorkSpec, type WorkState } from "../../model/job-state.ts";
+import { readJob, type WorkState } from "../../model/job-state.ts";
 import type { JobRecord, JobWrite } from "../../model/records.ts";
+import type { WorkSpec } from "../../model/spec.ts";
 import type { Runtime } from "../../runtime/context.ts";
 import type { RateLimit } from "./rate-limit.ts";
 

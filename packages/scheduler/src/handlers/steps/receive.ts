@@ -49,7 +49,7 @@ export function receiverOf(execution: Execution): Receiver {
   return {
     execution,
     oldest: perPoll(async () => {
-      const all = await duringOutage(execution, () => store.mailbox.unread(execution.record, true));
+      const all = await duringOutage(execution, () => store.mailbox.unread(execution.record));
       const ranked = all.map(({ name, sentAt }, rank) => [name, { sentAt, rank }] as const);
       return new Map(ranked.reverse());
     }),

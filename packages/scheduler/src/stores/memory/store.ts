@@ -23,7 +23,6 @@ import { runKeysOf, withNames } from "../../model/schedule.ts";
 import { rewoundDelay, scheduleWokenBy } from "../../model/writes.ts";
 import { type Exchange, storedFlags } from "../exchange.ts";
 import { emitter, type NewsListener, notificationsOf, type Topic } from "../notifications.ts";
-import { NO_REQUESTS } from "../requests.ts";
 import { type InternalStore, LOCAL_CLOCK } from "../store.ts";
 import { isKeyTaken, memoryFlow } from "./flow.ts";
 import { memoryJobData, removeJobData } from "./job-data.ts";
@@ -71,7 +70,6 @@ export function createMemoryStore(now: () => Instant, { standsStill = false } = 
     onNews: listen,
     onWarning: () => () => {},
     peers: undefined,
-    requests: NO_REQUESTS,
     ...ofJobs,
     jobData: memoryJobData(tables, ofJobs.saveJobs),
     ...memoryWaits(tables, { now, loadJobs: ofJobs.loadJobs }, () => notify("jobs"), standsStill),

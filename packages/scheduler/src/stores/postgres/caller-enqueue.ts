@@ -1,7 +1,6 @@
 import type { JobRecord } from "../../model/records.ts";
 import type { Row, Run } from "../database.ts";
 import { worksOf } from "../notifications.ts";
-import { yieldsToRequests } from "../requests.ts";
 import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
 import { NEW_EDGE } from "../sql/job-data-statements.ts";
 import { isFresh } from "../sql/job-rows.ts";
@@ -19,13 +18,12 @@ export function callerEnqueue(
    * A short insert for the common case of one plain Job. Statements on the caller's connection are
    * not prepared, so the general insert would be planned again each time.
    */
-  const insertOne = (condition: string): string => `insert into ${table("jobs")} (
+  const insertOne = `insert into ${table("jobs")} (
       namespace, id, version, work, status, spec, run, created_at, due_at, wake_at)
     select $1, $2, 1, $3, 'pending', $4, $5, $6, $7, $8
-    where ${condition} ${GUARD}
+    where true ${GUARD}
     on conflict do nothing
     returning namespace, id`;
-  const isNotRequested = `not ${database.requests?.hasRequests("$1", "$2")}`;
   /** Inserts the Jobs in $1 and, only if all $3 of them are new, their dependency edges in $2. */
   const insertWithEdges = `with added as (${insertMany}),
     edges as (
@@ -43,8 +41,7 @@ export function callerEnqueue(
     }
     const { namespace, id, work, spec, run: facts = null, createdAt } = job;
     const { dueAt = null, wakeAt = null } = job;
-    const text = insertOne(yieldsToRequests(job) ? isNotRequested : "true");
-    return run(text, [namespace, id, work, spec, facts, createdAt, dueAt, wakeAt]);
+    return run(insertOne, [namespace, id, work, spec, facts, createdAt, dueAt, wakeAt]);
   };
   return {
     async insertWithin(transaction, jobs) {

@@ -16,7 +16,7 @@ import { notifications } from "./notifications.ts";
 import { type PostgresPool, sizeOf, timeoutsOf } from "./pool.ts";
 import { awaitStandby } from "./replication.ts";
 import { statistics } from "./statistics.ts";
-import { type CallerRun, isCallerRun, isOwnRun, within } from "./transaction.ts";
+import { type CallerRun, isCallerRun, within } from "./transaction.ts";
 import { limiter } from "./waiting.ts";
 
 const QUIET_MS = 250;
@@ -124,7 +124,7 @@ export function postgresDatabase(
       await run(...together([...statements, ...included]));
       if (isCallerRun(run)) for (const topic of topics) await notifyForCaller(run, topic);
     },
-    within: (transaction) => (isOwnRun(transaction) ? transaction : within(transaction)),
+    within,
     onNews: notifier.onNews,
     onWarning(listener) {
       const unsubscribe = warnings.listen(listener);
@@ -137,8 +137,6 @@ export function postgresDatabase(
     async notify(topic, own, works) {
       if (own === undefined) await notifier.notify(topic, works);
       else if (isCallerRun(own)) await notifyForCaller(own, topic, works);
-      else if (isOwnRun(own) && works)
-        own.unsent.set(topic, new Set([...(own.unsent.get(topic) ?? []), ...works]));
       else await own(...notifier.statement(topic, works));
     },
   };

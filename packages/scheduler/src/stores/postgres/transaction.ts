@@ -10,7 +10,6 @@
 import { randomInt } from "node:crypto";
 import { typeError } from "../../errors/errors.ts";
 import { type Row, type Run, type Statement, transactionEnded } from "../database.ts";
-import type { Topic } from "../notifications.ts";
 import { isRows, storable } from "../sql/builder.ts";
 import { GUARD, MAIN_QUERY } from "../sql/postgres-dialect.ts";
 import { type Connection, connectionOf } from "./libraries.ts";
@@ -86,25 +85,6 @@ export function within(transaction: unknown): CallerRun {
   const run: Run = (text, values) => runGuarded(call, [text, values.map(asParameter)]);
   return Object.assign(run, { call });
 }
-
-/** A transaction of the store itself, which its methods accept in place of a caller's. */
-export interface OwnRun extends Run {
-  /** The notifications to send after the commit, each with its handlers. */
-  readonly unsent: Map<Topic, Set<string>>;
-}
-
-const ownRuns = /* @__PURE__ */ new WeakSet<object>();
-
-export function ownRun(run: Run): OwnRun {
-  const own = Object.assign<Run, Pick<OwnRun, "unsent">>((...statement) => run(...statement), {
-    unsent: new Map(),
-  });
-  ownRuns.add(own);
-  return own;
-}
-
-export const isOwnRun = (transaction: unknown): transaction is OwnRun =>
-  ownRuns.has(transaction as object);
 
 export const isCallerRun = (run: Run): run is CallerRun => "call" in run;
 

@@ -100,16 +100,10 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
   const [jobs, handlers] = [table("jobs"), table("handlers")];
   const firstOfGroup = firstOfGroupIn(dialect, queues);
   const firstUngrouped = firstUngroupedIn(dialect, queues);
-  /**
-   * SQL for a column of the waiting Job that was enqueued first in a group. That Job may still be
-   * an unconverted call of `mesh.enqueue` (a request).
-   */
-  const headOfGroup = (column: "id" | "due_at", queue: string, groupKey: string): string => {
-    const stored = (name: string): string => `(case when ${groupKey} = ''
-      then (${firstUngrouped(name, queue)}) else (${firstOfGroup(name, queue, groupKey)}) end)`;
-    const request = dialect.requests?.earlierRequest(queues.array(queue), groupKey, stored(seq));
-    return request ? `coalesce((${request}).${column}, ${stored(column)})` : stored(column);
-  };
+  /** SQL for a column of the waiting Job that was enqueued first in a group. */
+  const headOfGroup = (column: "id" | "due_at", queue: string, groupKey: string): string =>
+    `(case when ${groupKey} = '' then (${firstUngrouped(column, queue)})
+      else (${firstOfGroup(column, queue, groupKey)}) end)`;
   const nextGroup = nextGroupIn(dialect);
   const firstDueAt = (lane: string): string =>
     least(

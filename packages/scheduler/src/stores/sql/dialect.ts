@@ -1,8 +1,5 @@
 // The interfaces for everything in which SQLite and PostgreSQL differ. The shared SQL is built from
 // them, and never tests which database it runs on.
-//
-// A request is a call of `mesh.enqueue` or `mesh.send` made in SQL. It is stored as a row of
-// `requests` until a scheduler converts it into a Job or a message.
 
 import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord, KeptJobs } from "../../model/records.ts";
@@ -10,7 +7,6 @@ import type { Columns, Database, Dialect, Row, Run } from "../database.ts";
 import type { Exchange } from "../exchange.ts";
 import type { JobDataStore, NewEdge } from "../job-data.ts";
 import type { JobScan } from "../listing.ts";
-import type { RequestScope, RequestStore } from "../requests.ts";
 import type { InsertOptions, InternalStore } from "../store.ts";
 
 /** A database connection with the full SQL dialect. */
@@ -60,8 +56,6 @@ export interface SqlDialect extends Dialect {
    * that of an older release. Empty if no older process can have the database open.
    */
   readonly withRelease: string;
-  /** The SQL for reading requests. Absent if Jobs cannot be enqueued from SQL. */
-  readonly requests?: RequestSql;
   /** Returns the given row-locking clause, or "" if the database has no row locks. */
   rowLock(clause: string): string;
   /**
@@ -99,29 +93,6 @@ export interface SqlDialect extends Dialect {
   readonly insertion: Insertion;
   readonly listing: Listing;
   readonly census: CensusSql;
-}
-
-/**
- * SQL fragments for reading requests: the calls of `mesh.enqueue` and `mesh.send` that are not yet
- * converted into Jobs or messages. All arguments are SQL expressions.
- */
-export interface RequestSql {
-  readonly table: string;
-  /** An SQL condition: a request for the Job with this key can be converted now. */
-  hasRequests(namespace: string, id: string): string;
-  /** An SQL condition: a request with this handler and unique key can be converted now. */
-  hasKeyRequest(work: string, uniqueKey: string): string;
-  /**
-   * The `id` and `due_at` of a group's first request, if it was enqueued before the Job with the
-   * sequence number `seq`.
-   */
-  earlierRequest(handlers: string, groupKey: string, seq: string): string;
-  /**
-   * A table expression that counts the Jobs which the requests will become, as of the time `at`.
-   */
-  jobs(at: string): string;
-  /** An SQL expression for the database's current time, in epoch milliseconds. */
-  readonly now: string;
 }
 
 /**
@@ -195,41 +166,10 @@ export interface CensusSql {
   sample(columns: string): string;
 }
 
-/**
- * The Job ids or unique keys that a statement has looked up, and how to convert the unconverted SQL
- * calls (requests) that it found for them.
- */
-export interface Lookup extends RequestScope {
-  /**
-   * The transaction of the lookup. The conversion runs in it too, because it may hold the pool's
-   * last connection.
-   */
-  readonly within?: Run | undefined;
-  /**
-   * True to give up on locked rows. A read that serves many Jobs must not wait for a caller's
-   * transaction.
-   */
-  readonly skipsLocked?: boolean;
-}
-
-/** Converts requests, the stored calls of `mesh.enqueue` and `mesh.send`, for the SQL store. */
-export interface RequestDriver extends RequestStore {
-  /** Records whether the latest background query saw a request. `wereSeen` returns that. */
-  noteProbe(hasRequests: boolean): void;
-  /**
-   * Converts the requests that match the lookup into Jobs and messages. Returns false, and does
-   * nothing, if no scheduler is open or the lookup is itself part of a conversion.
-   */
-  convertFor(lookup: Lookup): Promise<boolean>;
-  /** Whether `transaction` is one that the store uses to convert requests. */
-  isConversion(transaction: unknown): boolean;
-}
-
 /** The operations that each database implements itself. */
 export interface JobDriver {
   /** Wraps the methods for steps, progress and logs in behaviour that only this database needs. */
   readonly adaptJobData?: ((data: JobDataStore) => JobDataStore) | undefined;
-  readonly requests?: RequestDriver;
   readonly exchange: Exchange;
   readonly wakeGroups: InternalStore["wakeGroups"];
   readonly peers?: InternalStore["peers"];

@@ -51,7 +51,6 @@ export function flowStatements(dialect: SqlDialect) {
     )}`;
   const holdsKey = `${jobs} j on j.work = i."work" and j.unique_key = i."uniqueKey"
     and j.status in ('pending', 'running')`;
-  const hasKeyRequest = dialect.requests?.hasKeyRequest('i."work"', 'i."uniqueKey"') ?? "false";
 
   return {
     /**
@@ -94,14 +93,8 @@ export function flowStatements(dialect: SqlDialect) {
       from ${rows(JOB_KEY)} i
       join ${jobs} c on c.namespace = i."namespace" and c.id = i."id"`,
 
-    /**
-     * Finds the unfinished Job that holds each unique key in $1. `is_requested` tells
-     * `readConverted` that an unconverted call of `mesh.enqueue` has the key instead.
-     */
-    findByKey: `select ${JOB_COLUMNS},
-        case when j.id is null then ${hasKeyRequest} else false end as is_requested
-      from ${rows(UNIQUE_KEY)} i
-      left join ${holdsKey}`,
+    /** Finds the unfinished Job that holds each unique key in $1. */
+    findByKey: `select ${JOB_COLUMNS} from ${rows(UNIQUE_KEY)} i join ${holdsKey}`,
 
     lockByKey: `select ${JOB_COLUMNS}
       from ${rows(UNIQUE_KEY)} i

@@ -31,7 +31,6 @@ import { NEW_EDGE } from "./job-data-statements.ts";
 import { jobOf, keyRows, WORK } from "./job-rows.ts";
 import { type JobStatements, jobStatements } from "./job-statements.ts";
 import { insertRows, loadJobs, removeWithin, writeJobs } from "./jobs.ts";
-import { readConverted } from "./requested.ts";
 
 type FlowStatements = ReturnType<typeof flowStatements>;
 
@@ -69,8 +68,7 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
       return result;
     },
     async findByKey(keys) {
-      const read = () => run(sql.findByKey, [{ columns: UNIQUE_KEY, items: keys }]);
-      return (await readConverted(driver, { keys }, read)).map(jobOf);
+      return (await run(sql.findByKey, [{ columns: UNIQUE_KEY, items: keys }])).map(jobOf);
     },
     async handlers(transaction) {
       const send = transaction === undefined ? run : database.within(transaction);
@@ -215,7 +213,7 @@ function enqueueOperations(send: Run, context: EnqueueContext) {
       works.add(HAS_DEPENDENCIES);
       if (!hasStoredEdges) await send(ofJobs.data.addEdges, edgeRows(edges));
     },
-    load: (keys) => loadJobs(send, ofJobs, keys, { driver, within: send }),
+    load: (keys) => loadJobs(send, ofJobs, keys),
     async save(all) {
       // Do not delete an expired Job whose outcome a parent or dependent still needs. Its id stays
       // taken.
@@ -234,8 +232,7 @@ function enqueueOperations(send: Run, context: EnqueueContext) {
     },
     async findByKey(keys, options) {
       const text = options?.locks ? sql.lockByKey : sql.findByKey;
-      const read = () => send(text, [{ columns: UNIQUE_KEY, items: keys }]);
-      return (await readConverted(driver, { keys, within: send }, read)).map(jobOf);
+      return (await send(text, [{ columns: UNIQUE_KEY, items: keys }])).map(jobOf);
     },
     async superseded(jobs, options) {
       if (options?.locks && driver.lock !== undefined) {

@@ -57,7 +57,7 @@ const HAS_ENDED = "is_awaited and status in ('succeeded', 'cancelled')";
 /** The statements on `job_data` and `dependencies`; `i` is the batch of rows in $1. */
 export function jobDataStatements(dialect: SqlDialect) {
   const { table, rows, seq, skipLocked, rowLock, isUnlocked, indexedBy, forEachRow } = dialect;
-  const { requests, asId, among, jsonValues } = dialect;
+  const { asId, among, jsonValues } = dialect;
   const [jobs, data, edges] = [table("jobs"), table("job_data"), table("dependencies")];
   /**
    * Builds the upsert of a `job_data` entry, which applies only if the Job meets `guard`. $1 to $4
@@ -159,11 +159,10 @@ export function jobDataStatements(dialect: SqlDialect) {
 
     /**
      * Checks in one query whether there is background work: a notice (a Job whose wait may be
-     * over), an unconverted SQL call, or a dependency edge to process. An edge in the state
-     * `watched` needs no work until the Job that it waits for has ended.
+     * over), or a dependency edge to process. An edge in the state `watched` needs no work until
+     * the Job that it waits for has ended.
      */
     findWork: `select (select min(token) from ${table("notices")}) as notice,
-        ${requests ? `(select min(retry_at) from ${requests.table})` : "null"} as request,
         case when (select min(namespace) from ${edges}) is not null then coalesce(
           (select 1 from ${edges} where state <> 'watched' order by state limit 1),
           (select 1 from ${jobs} ${indexedBy("jobs_awaited")} where ${HAS_ENDED} limit 1))

@@ -68,8 +68,7 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
     dependents: async (jobs, limit) =>
       (await hasEdges()) ? select<Edge>(run, sql.dependents, [keyRows(jobs), limit]) : [],
     async settle(limit) {
-      const [{ edge, notice, request } = {}] = await run(sql.findWork, []);
-      driver.requests?.noteProbe(request !== null);
+      const [{ edge, notice } = {}] = await run(sql.findWork, []);
       const hasNotices = notice !== null;
       if (edge === null)
         return hasNotices ? { settled: [], hasMore: false, hasNotices } : undefined;

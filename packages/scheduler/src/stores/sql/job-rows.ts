@@ -5,7 +5,6 @@ import { dueAtOf, leaseEndOf, phaseOf, remoteMark } from "../../model/phase.ts";
 import type { JobKey, JobRecord } from "../../model/records.ts";
 import type { Columns, Row, Rows } from "../database.ts";
 import type { ReservedJob } from "../exchange.ts";
-import { yieldsToRequests } from "../requests.ts";
 
 // `JobRecord.dueAt` encodes a due time, the end of a lease, or a remote state. The jobs table has a
 // column for each of these, and only this file converts between the two forms.
@@ -195,7 +194,6 @@ export function insertOf(job: JobRecord): Row {
   row.parentId = parent?.id;
   row.parentCall = parent?.call;
   row.runId = parent?.run?.id;
-  if (yieldsToRequests(job)) row.yields = true;
   if (isSorted(job.flow)) row.lane = job.dueAt === job.createdAt ? "sorted" : "delayed";
   return Object.assign(row, job.flow);
 }

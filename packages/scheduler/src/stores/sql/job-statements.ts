@@ -34,7 +34,7 @@ const NEXT_SKIPPED = "(select min(s.work) from skipped s where s.work > w.work)"
  * primary key, since many Jobs can share a creation time.
  */
 export function jobStatements(dialect: SqlDialect) {
-  const { table, rows, skipLocked, rowLock, requests } = dialect;
+  const { table, rows, skipLocked, rowLock } = dialect;
   const jobs = table("jobs");
   // SQLite does not accept an alias in `returning`.
   const job = nameWithin(jobs);
@@ -95,21 +95,17 @@ export function jobStatements(dialect: SqlDialect) {
           and j.due_at is not null and j.worker is null)) as "since"
     from w, (select 'fifo' as lane union all select 'sorted' union all select 'delayed') l
     where w.work <> '' and w.work not in (select work from skipped)
-    group by w.work`;
+    group by w.work
+    order by w.work`;
   return {
     data: jobDataStatements(dialect),
 
     insert,
 
-    /**
-     * Loads the Jobs with the keys in $1. If a Job is missing or finished, `is_requested` tells
-     * `readConverted` whether an unconverted SQL call (a request) has that key.
-     */
-    load: `select ${JOB_COLUMNS},
-        case when j.status in ('pending', 'running') then false
-          else ${requests?.hasRequests('i."namespace"', 'i."id"') ?? "false"} end as is_requested
+    /** Loads the Jobs with the keys in $1. */
+    load: `select ${JOB_COLUMNS}
       from ${rows(JOB_KEY)} i
-      left join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"`,
+      join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"`,
 
     /**
      * Updates the Jobs in $1 that still have the expected version. A unique Job that ends while its
@@ -182,19 +178,6 @@ export function jobStatements(dialect: SqlDialect) {
       from ${handlers} handler`,
 
     waitingHandlers,
-
-    /**
-     * Like `waitingHandlers`, but also counts unconverted calls of `mesh.enqueue` as waiting Jobs.
-     */
-    waitingOrRequested: requests
-      ? `select work, min(since) as since
-        from ((${waitingHandlers})
-          union all
-          select work, due_at from ${requests.jobs(requests.now)}
-          where work not in (select value from ${handlers})) waiting
-        group by work
-        order by work`
-      : waitingHandlers,
 
     recordFinalResults: `update ${table("ledger")} as l
       set final_status = i."finalStatus", final_exit_code = i."finalExitCode"

@@ -26,7 +26,6 @@ import {
 import { type JobStatements, jobStatements } from "./job-statements.ts";
 import { readListed } from "./large-jobs.ts";
 import { newestJobs } from "./manage.ts";
-import { readConverted } from "./requested.ts";
 
 /** The store's methods for Jobs that run in the scheduler's own processes. */
 export function jobMethods(database: SqlDatabase, driver: JobDriver) {
@@ -93,10 +92,8 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
       }
       return added.map(keyOf);
     },
-    loadJobs(keys, transaction) {
-      const within = transaction === undefined ? undefined : database.within(transaction);
-      return loadJobs(within ?? run, sql, keys, { driver, within });
-    },
+    loadJobs: (keys, transaction) =>
+      loadJobs(transaction === undefined ? run : database.within(transaction), sql, keys),
     async keepJobs(jobs, leaseMs) {
       const values = [updateRows([...jobs]), now() + leaseMs];
       return (await database.urgent(sql.renewLeases, values)).map(keyOf);
@@ -114,7 +111,7 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
       return readListed(database, rows, { isListed, sizeOf: oversizeOf });
     },
     waitingWorks: (except = []) =>
-      select<WaitingWork>(run, sql.waitingOrRequested, [JSON.stringify(except)]),
+      select<WaitingWork>(run, sql.waitingHandlers, [JSON.stringify(except)]),
   } satisfies Partial<InternalStore>;
 }
 
@@ -123,19 +120,12 @@ export function insertRows(jobs: readonly JobRecord[]): Rows {
   return { columns: JOB_INSERT, items: jobs.map(insertOf) };
 }
 
-/**
- * Loads Jobs by key. With `lookup`, matching calls of `mesh.enqueue` are converted to Jobs first;
- * without it, they are not found.
- */
 export async function loadJobs(
   run: Run,
   sql: JobStatements,
   jobs: readonly JobKey[],
-  lookup?: { readonly driver: JobDriver; readonly within: Run | undefined },
 ): Promise<readonly JobRecord[]> {
-  const read = () => run(sql.load, [keyRows(jobs)]);
-  const rows = await readConverted(lookup?.driver ?? {}, { jobs, within: lookup?.within }, read);
-  return rows.map(jobOf);
+  return (await run(sql.load, [keyRows(jobs)])).map(jobOf);
 }
 
 /**

@@ -6,51 +6,37 @@ import { HAS_NOTICES } from "../notifications.ts";
 import type { Mailbox } from "../waits.ts";
 import { deadlineNameOf, entryNameOf, MAX_UNREAD, unreadMessageOf } from "../waits.ts";
 import { INDEX_ORDER, nameWithin, select } from "./builder.ts";
-import type { JobDriver, SqlDatabase, SqlDialect } from "./dialect.ts";
+import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { JOB_COLUMNS, JOB_KEY, jobOf, keyRows } from "./job-rows.ts";
 import { GUARD } from "./postgres-dialect.ts";
-import { readConverted } from "./requested.ts";
 
 /** Sends messages, and finds the unread ones, on a SQL database. */
-export function sqlMailbox(database: SqlDatabase, driver: JobDriver): Mailbox {
+export function sqlMailbox(database: SqlDatabase): Mailbox {
   const { run, now } = database;
   const sql = mailboxStatements(database);
   return {
-    async send({ namespace, id }, message, transaction, sentAt) {
+    async send({ namespace, id }, message, transaction) {
       const within = transaction === undefined ? undefined : database.within(transaction);
       const key = [namespace, id, entryNameOf(message), deadlineNameOf(message.name)];
-      const sendBy = async (text: string): ReturnType<Mailbox["send"]> => {
-        const [sent] = await (within ?? run)(text, [...key, message.value, sentAt ?? now()]);
-        if (sent !== undefined) {
-          await database.notify("jobs", within, [HAS_NOTICES]).catch(ignoreEnded);
-          return { status: "sent", isLate: Boolean(sent.late) };
-        }
-        const read = () => (within ?? run)(sql.whyNotSent, key);
-        const [job] = await readConverted(driver, { jobs: [{ namespace, id }], within }, read);
-        if (job === undefined) return { status: "unknown" };
-        if (job.earlier === null) {
-          return { status: isTerminalJob(job.status as JobStatus) ? "finished" : "full" };
-        }
-        if (within === undefined) await database.awaitStandby?.();
-        return { status: "repeated", isLate: Boolean(job.late) };
-      };
-      if (driver.requests === undefined) return sendBy(sql.send);
-      if (driver.requests.isConversion(transaction)) return sendBy(sql.sendAccepted);
-      const result = await sendBy(sql.sendBehindRequests);
-      // "full" can also mean that an unconverted SQL call for this Job blocked the insert. That
-      // call has been converted by now, so try again.
-      return result.status === "full" ? sendBy(sql.send) : result;
+      const [sent] = await (within ?? run)(sql.send, [...key, message.value, now()]);
+      if (sent !== undefined) {
+        await database.notify("jobs", within, [HAS_NOTICES]).catch(ignoreEnded);
+        return { status: "sent", isLate: Boolean(sent.late) };
+      }
+      const [job] = await (within ?? run)(sql.whyNotSent, key);
+      if (job === undefined) return { status: "unknown" };
+      if (job.earlier === null) {
+        return { status: isTerminalJob(job.status as JobStatus) ? "finished" : "full" };
+      }
+      if (within === undefined) await database.awaitStandby?.();
+      return { status: "repeated", isLate: Boolean(job.late) };
     },
-    async unread(job, awaitsRequests) {
-      const read = () => run(sql.unread, [job.namespace, job.id, job.createdAt]);
-      const rows = await readConverted(driver, { jobs: [job], skipsLocked: !awaitsRequests }, read);
-      const entries = rows.filter(({ name }) => name !== null) as unknown as JobDataEntry[];
+    async unread({ namespace, id, createdAt }) {
+      const entries = await select<JobDataEntry>(run, sql.unread, [namespace, id, createdAt]);
       return entries.map(unreadMessageOf);
     },
-    async loadJobs(jobs, awaitsRequests) {
-      const rows = await readConverted(driver, { jobs, skipsLocked: !awaitsRequests }, () =>
-        run(sql.load, [keyRows(jobs)]),
-      );
+    async loadJobs(jobs) {
+      const rows = await run(sql.load, [keyRows(jobs)]);
       return rows.map((row) => ({
         record: jobOf(row),
         mayHaveUnread: row.unread !== null,
@@ -77,7 +63,7 @@ export function sqlMailbox(database: SqlDatabase, driver: JobDriver): Mailbox {
  * The statements for the messages that are sent to Jobs. $1 and $2 are the namespace and id of a
  * Job, unless $1 is the batch of rows `i`.
  */
-function mailboxStatements({ table, rows, forEachRow, seq, rowLock, requests }: SqlDialect) {
+function mailboxStatements({ table, rows, forEachRow, seq, rowLock }: SqlDialect) {
   const [jobs, data] = [table("jobs"), table("job_data")];
   const messages = `${data} m where m.namespace = j.namespace and m.id = j.id
     and m.created_at = j.created_at and m.kind = 'message'`;
@@ -88,44 +74,26 @@ function mailboxStatements({ table, rows, forEachRow, seq, rowLock, requests }: 
   const late = (message: string): string => `(select 1 from ${data} d
     where d.namespace = $1 and d.id = $2 and d.created_at = ${message}.created_at
       and d.kind = 'outcome' and d.name = $4 and d.at <= ${message}.at)`;
-  const hasRequests = (namespace: string, id: string): string =>
-    requests?.hasRequests(namespace, id) ?? "false";
-  /**
-   * Builds the insert of a message, which applies only if the Job meets `condition`. $3 is the
-   * entry's name, $5 its value and $6 its time. It does not lock the Job.
-   */
-  const sendIf = (condition: string): string => `insert into ${data} (
-      namespace, id, created_at, kind, name, value, at)
-    select namespace, id, created_at, 'message', $3, $5, $6 from ${jobs} j
-    where namespace = $1 and id = $2 and ${condition}
-      ${GUARD}
-    on conflict do nothing
-    returning ${late(nameWithin(data))} as late`;
-  const hasRoom = `status || '' in ('pending', 'running')
-    and (select count(*) from ${messages} and m.value <> '') < ${MAX_UNREAD}`;
   return {
-    send: sendIf(hasRoom),
-
-    sendBehindRequests: sendIf(`${hasRoom} and not ${hasRequests("$1", "$2")}`),
-
     /**
-     * Inserts the message of a `mesh.send` call in SQL. That call has already checked the Job's
-     * status and the room in its mailbox.
+     * Inserts a message, if the Job is unfinished and has room for it. $3 is the entry's name, $5
+     * its value and $6 its time. It does not lock the Job.
      */
-    sendAccepted: sendIf("true"),
+    send: `insert into ${data} (namespace, id, created_at, kind, name, value, at)
+      select namespace, id, created_at, 'message', $3, $5, $6 from ${jobs} j
+      where namespace = $1 and id = $2 and status || '' in ('pending', 'running')
+        and (select count(*) from ${messages} and m.value <> '') < ${MAX_UNREAD}
+        ${GUARD}
+      on conflict do nothing
+      returning ${late(nameWithin(data))} as late`,
 
-    whyNotSent: `select j.id, status, (select 1 from ${messages} and m.name = $3) as earlier,
-        (select ${late("m")} from ${messages} and m.name = $3 and m.value <> '') as late,
-        ${hasRequests("$1", "$2")} as is_requested
-      from (select 1) one left join ${jobs} j on namespace = $1 and id = $2`,
+    whyNotSent: `select status, (select 1 from ${messages} and m.name = $3) as earlier,
+        (select ${late("m")} from ${messages} and m.name = $3 and m.value <> '') as late
+      from ${jobs} j where namespace = $1 and id = $2`,
 
-    /**
-     * Lists a Job's unread messages. An extra row with a null name signals that unconverted SQL
-     * calls for the Job exist.
-     */
-    unread: `select name, at, ${seq}, false as is_requested from ${data}
+    /** Lists the unread messages of the Job that was created at $3. */
+    unread: `select name, at from ${data}
       where namespace = $1 and id = $2 and created_at = $3 and kind = 'message' and value <> ''
-      ${requests ? `union all select null, null, null, true where ${hasRequests("$1", "$2")}` : ""}
       order by ${seq}`,
 
     /**
@@ -133,10 +101,9 @@ function mailboxStatements({ table, rows, forEachRow, seq, rowLock, requests }: 
      * planner on the primary key.
      */
     load: `select ${JOB_COLUMNS}, j.has_waits,
-        (select 1 from ${messages} and m.value <> '' order by m.name limit 1) as unread,
-        ${hasRequests('i."namespace"', 'i."id"')} as is_requested
+        (select 1 from ${messages} and m.value <> '' order by m.name limit 1) as unread
       from ${rows(JOB_KEY)} i
-      left join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"`,
+      join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"`,
 
     /** Lists up to $1 Jobs that have a notice, a sign that their wait may be over. */
     noticed: `select distinct namespace, id from ${table("notices")} limit $1`,

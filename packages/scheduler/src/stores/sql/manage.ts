@@ -128,14 +128,8 @@ async function sourceOf(database: SqlDatabase, query: JobScan): Promise<Source> 
 
 function countJobs(dialect: SqlDialect, namespace: string | undefined): Statement {
   const conditions = where("true", [["namespace = ?", namespace]]);
-  const { listing, requests } = dialect;
-  const counts = requests
-    ? `(select namespace, work, status, count from ${listing.counts}
-      union all
-      select namespace, work, 'pending', count from ${requests.jobs(requests.now)}) all_counts`
-    : listing.counts;
   const text = `select work, status, cast(sum(count) as bigint) as count
-    from ${counts}
+    from ${dialect.listing.counts}
     ${conditions.text}
     group by work, status
     having sum(count) > 0

@@ -1,6 +1,5 @@
 import { FOREVER } from "@mesh/views";
 import { sumOf } from "../../model/collections.ts";
-import { groupKeyOf } from "../../model/flow-keys.ts";
 import { REFUSALS_PREFIX } from "../../model/job-state.ts";
 import type { Columns, Statement } from "../database.ts";
 import type { RefusedJob } from "../monitor.ts";
@@ -38,20 +37,19 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
   const sql = {
     ...rollupStatements(database),
     ...retryStatements(database),
-    countQueued: withRequested(database, counted(database.census.queued(columns))),
-    countDue: withRequested(database, counted(dueJobs(database, columns))),
+    countQueued: counted(database.census.queued(columns)),
+    countDue: counted(dueJobs(database, columns)),
     sampleQueued: counted(database.census.sample(columns)),
   };
   const count = async (text: string, values: Parameters<typeof run>[1]) =>
     (await select<CountRow>(run, text, values)).map(
-      ({ work, groupKey, state, count, failed, dueSince, requested }): QueuedCount => ({
+      ({ work, groupKey, state, count, failed, dueSince }): QueuedCount => ({
         work,
-        groupKey: requested ? requestedGroupKey(groupKey) : groupKey,
+        groupKey,
         state,
         count,
         hasFailedDependency: failed === 1,
         dueSince: dueSince ?? undefined,
-        ...(requested && { requested }),
       }),
     );
   return {
@@ -62,8 +60,7 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
       const rows = await read(sql.countQueued, works);
       // The read stops at `limit` Jobs per handler, and no index puts due Jobs first across lanes.
       // So count the due Jobs again for the handlers where the limit may have cut some off.
-      const stored = rows.filter(({ requested }) => requested === undefined);
-      const truncated = handlersWithUnreadDue(stored, limit);
+      const truncated = handlersWithUnreadDue(rows, limit);
       if (truncated.size === 0) return rows;
       const kept = rows.filter(({ work, state }) => state !== "due" || !truncated.has(work));
       const due = (await read(sql.countDue, truncated)).filter(({ state }) => state === "due");
@@ -255,25 +252,3 @@ const counted = (
   from (${jobs}) queued
   group by 1, 2, 3, 4
   ${INDEX_ORDER}`;
-
-/**
- * Extends the query `counts` with the unconverted calls of `mesh.enqueue` (requests) for the
- * handlers in $1. One statement counts both Jobs and requests, because a worker may be converting
- * them. The `groupKey` of a request is a JSON array, which `requestedGroupKey` decodes.
- */
-function withRequested({ requests, rows }: SqlDialect, counts: string): string {
-  if (requests === undefined) return counts;
-  return `select *, null as requested from (${counts.replace(INDEX_ORDER, "")}) stored
-    union all
-    select work, json_build_array(namespace, group_name)::text,
-      case when is_due then 'due' else 'delayed' end, 0, count,
-      case when is_due then due_at end, case when is_estimate then 'estimated' else 'counted' end
-    from ${requests.jobs("$2")}
-    where work = any(array(select i."work" from ${rows(WORK)} i))
-    ${INDEX_ORDER}`;
-}
-
-function requestedGroupKey(json: string): string {
-  const [namespace, group] = JSON.parse(json) as [string, string | null];
-  return groupKeyOf(namespace, group ?? undefined);
-}

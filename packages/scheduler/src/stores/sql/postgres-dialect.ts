@@ -1,7 +1,7 @@
 import { sumOf } from "../../model/collections.ts";
 import type { Columns, Run } from "../database.ts";
 import { INDEX_ORDER } from "./builder.ts";
-import type { CensusSql, Listing, OutcomeHold, RequestSql, SqlDialect } from "./dialect.ts";
+import type { CensusSql, Listing, OutcomeHold, SqlDialect } from "./dialect.ts";
 import { JOB_INSERT, WORK } from "./job-rows.ts";
 import { where } from "./lists.ts";
 
@@ -40,26 +40,8 @@ export const PINNED_PLAN: Readonly<Record<string, string>> = {
   plan_cache_mode: "force_generic_plan",
 };
 
-/**
- * The columns of a new Job. `yields` skips the insert if an unconverted SQL call already has the
- * Job's id or unique key.
- */
-const NEW_JOB: Columns = [...JOB_INSERT, ["yields", "yields", "boolean"]];
-
 export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
   const jobs = table("jobs");
-  const call =
-    (routine: string) =>
-    (...values: readonly string[]): string =>
-      `${table(versioned(routine))}(${values.join(", ")})`;
-  const requests: RequestSql = {
-    table: table("requests"),
-    hasRequests: call("is_requested"),
-    hasKeyRequest: call("is_key_requested"),
-    earlierRequest: call("earlier_request"),
-    jobs: call("requested_jobs"),
-    now: "(date_part('epoch', statement_timestamp()) * 1000)::bigint",
-  };
   return {
     table,
     isPostgres: true,
@@ -75,7 +57,6 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     locked: " for update",
     withRelease: `, (select set_config('${RELEASE_SETTING}', '${ROUTINES_VERSION}', true)) release`,
     lockName: "select pg_advisory_xact_lock(hashtextextended($1, 0))",
-    requests,
     rowLock: (clause) => clause,
     // Test `xmax` first: trying the lock writes to the row, and a row with `xmax` 0 is not locked.
     isUnlocked: (namespace, id) => `coalesce((select seen.xmax = '0' or (select true
@@ -93,9 +74,7 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     // overlapping batches cannot deadlock.
     insertion: {
       seq: ", seq",
-      batch: `(select *, nextval('${jobs}_seq_seq') as seq from ${rows(NEW_JOB)} r
-        where case when r."yields" then not ${requests.hasRequests('r."namespace"', 'r."id"')}
-          and not ${requests.hasKeyRequest('r."work"', 'r."uniqueKey"')} else true end)`,
+      batch: `(select *, nextval('${jobs}_seq_seq') as seq from ${rows(JOB_INSERT)} r)`,
       order: `order by coalesce(case when strpos(i."run", '"uid"') > 0 then i."id" end,
         i."uniqueKey", i."id") collate "C", i."namespace", seq`,
       hasKeyIndex: `'${jobs}_unique'::text::regclass is not null`,

@@ -1,5 +1,4 @@
 import type { JobKey } from "../../model/records.ts";
-import { NO_REQUESTS } from "../requests.ts";
 import { type InternalStore, LOCAL_CLOCK } from "../store.ts";
 import { select } from "./builder.ts";
 import { clockRecovery, watchedClock } from "./clock-recovery.ts";
@@ -69,9 +68,8 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): SqlStore {
     ...jobs,
     flow: sqlFlow(database, driver),
     waits: sqlWaits(database),
-    mailbox: sqlMailbox(database, driver),
+    mailbox: sqlMailbox(database),
     jobData: driver.adaptJobData?.(plainData) ?? plainData,
-    requests: driver.requests ?? NO_REQUESTS,
     sweeps: sqlSweeps(database),
     transactions: driver.transactions,
     clock: LOCAL_CLOCK,

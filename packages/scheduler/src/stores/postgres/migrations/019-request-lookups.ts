@@ -1,10 +1,7 @@
 import type { PostgresMigration } from "./script.ts";
 
-/**
- * SQL expressions on a row of `requests`. A statement must repeat an expression exactly to use the
- * index on it.
- */
-export const REQUEST = {
+/** SQL expressions on a row of `requests`. */
+const REQUEST = {
   /** The due time of the Job that the request will become. */
   dueAt: `greatest(called_at, (options::jsonb ->> 'startAt')::numeric,
     called_at + (options::jsonb ->> 'delaySeconds')::numeric * 1000)`,

@@ -81,8 +81,7 @@ const MIGRATIONS = [
 /**
  * The order in which an upgrade first tries to lock tables: see `lockTables`. It follows the
  * running code, to avoid deadlocks. A scheduling decision locks `schedules` before `jobs`, and a
- * claim locks `handlers`, `jobs`, `work_pauses`, `turns` and then `requests`. A conversion of
- * requests locks `requests` first, but gives up within 10 ms.
+ * claim locks `handlers`, `jobs`, `work_pauses` and then `turns`.
  */
 const LOCK_ORDER: readonly string[] = [
   "schedules",

@@ -41,13 +41,12 @@ export const recount = (schema: string): string => `perform pg_advisory_xact_loc
  * A sequence that has fallen behind is set this far beyond the highest sampled row, so that it also
  * passes the rows that were not read.
  */
-export const SEQ_GAP = 2 ** 32;
+const SEQ_GAP = 2 ** 32;
 
 /** For each table with a sequence, an index order that begins with recent rows. */
 const RECENT_ROWS = {
   jobs: "order by created_at desc",
   job_data: "order by namespace desc, id desc",
-  requests: "order by retry_at desc, seq desc",
   turns: "order by work desc, group_key desc, seq desc",
 };
 

@@ -4,7 +4,10 @@
 // highest version installs them.
 
 import { MAX_STORED_KEY_BYTES } from "../../../model/flow-keys.ts";
-import { HAS_REQUESTS } from "../../notifications.ts";
+import { RUN_ID_PATTERN } from "../../../model/schedule.ts";
+import { DEFAULTED } from "../../../model/spec.ts";
+import { parentMayRunSql } from "../../needed-outcomes.ts";
+import { HAS_NOTICES } from "../../notifications.ts";
 import { jobStatements } from "../../sql/job-statements.ts";
 import {
   COUNTED_STATUS,
@@ -17,13 +20,11 @@ import {
 import { MAX_UNREAD } from "../../waits.ts";
 import { SQL_FILES } from "../routines/sql-files.ts";
 import { TURN_LIST } from "./016-upkeep.ts";
-import { REQUEST } from "./019-request-lookups.ts";
 import {
   namesOwnSchema,
   recount,
   refuseOtherSchema,
   renumberAfterRestart,
-  SEQ_GAP,
 } from "./maintenance-routines.ts";
 import type { PostgresMigration } from "./script.ts";
 
@@ -33,14 +34,9 @@ const read = (...names: readonly string[]): string =>
   names.map((name) => SQL_FILES[`${name}.sql`]).join("\n");
 const TYPES = read("types");
 const CLAIM = ["limits", "picks", "turns", "inspect", "claim"];
-const CALLED = read(...CLAIM, "operations", "requests", "request-lookups");
-const TRIGGERS = read(
-  "wake-triggers",
-  "notice-triggers",
-  "maintenance-triggers",
-  "request-triggers",
-);
-const PUBLIC = read("public-calls");
+const CALLED = read(...CLAIM, "operations");
+const TRIGGERS = read("wake-triggers", "notice-triggers", "maintenance-triggers", "stored-calls");
+const PUBLIC = read("public-writes", "public-calls");
 
 /** The functions that applications call, with their arguments. Their names have no version. */
 export const PUBLIC_CALLS: readonly string[] = [
@@ -134,21 +130,23 @@ function render(text: string, schema: string): string {
  * with the statements that the store sends.
  */
 function variablesOf(schema: string): Readonly<Record<string, string>> {
-  const statements = jobStatements(postgresDialect((name) => `${schema}.${name}`));
+  const dialect = postgresDialect((name) => `${schema}.${name}`);
+  const statements = jobStatements(dialect);
+  const { removeData, removeEdges, setState } = statements.data;
   const named = (statement: string, ...names: readonly string[]): string =>
     statement.replaceAll(GUARD, "").replace(/\$(\d+)/g, (_, n) => String(names[n - 1]));
   return {
     schema,
     channel: `'${schema.replaceAll('"', "")}_news'`,
-    has_requests: `chr(${HAS_REQUESTS.charCodeAt(0)})`,
-    requests_lock: `hashtext('mesh:requests'), '${schema}.requests'::regclass::int`,
-    requests_table: `'${schema}.requests'`,
-    request_due_at: REQUEST.dueAt,
-    request_group: REQUEST.group,
-    request_key: REQUEST.key,
+    has_notices: `chr(${HAS_NOTICES.charCodeAt(0)})`,
+    jobs_sequence: `'${schema}.jobs_seq_seq'`,
+    unique_index: `'${schema}.jobs_unique'`,
+    defaulted_fields: `'{${DEFAULTED}}'::text[]`,
+    run_id_pattern: `'${RUN_ID_PATTERN}'`,
+    parent_may_run: parentMayRunSql("c", `${schema}.jobs`, dialect.asId),
+    remove_related: named([removeData, removeEdges, setState].join(";\n"), "removed"),
     max_stored_key_bytes: `${MAX_STORED_KEY_BYTES}`,
     max_unread: `${MAX_UNREAD}`,
-    seq_gap: `${SEQ_GAP}`,
     check_called_schema: refuseOtherSchema(schema, "called_schema"),
     check_trigger_schema: `-- routines version ${ROUTINES_VERSION}
       ${refuseOtherSchema(schema, "tg_table_schema")}`,
@@ -189,6 +187,7 @@ const REMOVED_TRIGGERS = {
     "forget_on_truncate",
   ],
   work_pauses: ["wake_on_resume"],
+  requests: ["restore_place_on_delete"],
   handlers: [
     "wake_on_new_limits",
     "wake_on_first_limits",
@@ -240,12 +239,12 @@ const grantToWriters = (schema: string): string => `declare
       loop
         execute 'grant select, insert, update, delete
           on ${schema}.turns, ${schema}.key_locks, ${schema}.notices, ${schema}.sweeps,
-            ${schema}.requests, ${schema}.group_limits
+            ${schema}.group_limits
           to ' || writer;
         execute 'grant execute on function ${publicCallsIn(schema)} to ' || writer;
         execute 'grant select on ${schema}.handlers to ' || writer;
         execute 'grant update, usage on sequence ${schema}.jobs_seq_seq,
-          ${schema}.job_data_seq_seq, ${schema}.turns_seq_seq, ${schema}.requests_seq_seq
+          ${schema}.job_data_seq_seq, ${schema}.turns_seq_seq
           to ' || writer;
         for routine in select oid::regprocedure from pg_proc
           where pronamespace = '${schema}'::regnamespace and proname = any('{${FUNCTIONS}}')

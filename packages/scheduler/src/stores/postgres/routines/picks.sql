@@ -209,16 +209,13 @@ begin
 end $$;
 
 -- Finds the waiting Job of a group that was enqueued first. free_at is when it may start, or null
--- while it waits for its debounce key. It may not start while an earlier call of mesh.enqueue for
--- the group is unconverted. The Jobs without a group have no head while one of them holds a lease,
--- because count_group_room does not count those.
+-- while it waits for its debounce key. The Jobs without a group have no head while one of them
+-- holds a lease, because count_group_room does not count those.
 create or replace function mesh.ordered_head(
   q mesh.queue_facts, r mesh.claim_request, of_group text,
   out address tid, out handler text, out free_at bigint, out is_startable boolean)
 language plpgsql as $$
 declare
-  -- A call that turns out to be a duplicate wakes no group.
-  recheck_ms constant int := 500;
   job record;
 begin
   -- The leases are read first, because an attempt that fails meanwhile becomes the head again.
@@ -230,7 +227,7 @@ begin
       return;
     end if;
   end if;
-  select *, (mesh.earlier_request(q.members, of_group, seq)).id is not null as is_behind into job
+  select * into job
   from (select first.* from unnest(q.members) member, lateral (
       with waiting as not materialized (
         select ctid as address, work, seq, due_at, reserved_until, debounce_key, lane, group_key
@@ -244,9 +241,7 @@ begin
     order by seq limit 1) head;
   address := job.address;
   handler := job.work;
-  if job.is_behind then
-    free_at := greatest(job.due_at, job.reserved_until, r.now + recheck_ms);
-  elsif job.debounce_key is null or mesh.is_first_of_key(job.work, job.debounce_key, job.seq) then
+  if job.debounce_key is null or mesh.is_first_of_key(job.work, job.debounce_key, job.seq) then
     free_at := greatest(job.due_at, job.reserved_until);
     is_startable := job.due_at <= r.now and coalesce(job.reserved_until <= r.expired_by, true)
       and (job.debounce_key is null or q.has_debounce);

@@ -1,7 +1,6 @@
 -- The two functions that applications call: see docs/library/sql.md. Their names, arguments and
--- results never change. They check names, types and sizes, and write a request. The conversion
--- applies all other rules: see jobs/requests.ts. No block catches an error, which needs a
--- subtransaction.
+-- results never change. They check names, types and sizes, and write with public-writes.sql. No
+-- block catches an error, which needs a subtransaction.
 
 create or replace function :schema.enqueue(
   work text, input jsonb default null, options jsonb default '{}')
@@ -11,26 +10,25 @@ declare
     'id', 'namespace', 'group', 'priority', 'startAt', 'delaySeconds', 'unique', 'backoffLimit',
     'backoff', 'failurePolicy', 'countsLost', 'activeDeadlineSeconds', 'attemptDeadlineSeconds',
     'ttlSecondsAfterFinished', 'ttlSecondsAfterSucceeded', 'ttlSecondsAfterFailed']);
-  -- Ascending ids are appended to the primary key instead of being scattered over it.
-  job_id constant text := coalesce(checked ->> 'id',
-    to_hex((date_part('epoch', clock_timestamp()) * 1e6)::bigint)
-      || left(gen_random_uuid()::text, 8));
+  job record;
 begin
   perform mesh.check_name('work', work, 500);
   if checked ?& array['startAt', 'delaySeconds'] then
     raise invalid_parameter_value using message = 'delaySeconds cannot be combined with startAt',
       hint = 'Remove one of them: both set the earliest start.';
   end if;
-  if input @? 'strict $.**{33 to last}' then
-    raise program_limit_exceeded using message = 'input is nested more than 32 levels deep',
-      hint = 'Flatten it, or pass it as a string.';
-  end if;
-  if checked ? 'id' then
-    perform mesh.check_id(coalesce(checked ->> 'namespace', 'default'), job_id, work);
-  end if;
   -- The limit of 256 KiB for a Job includes its options.
-  perform mesh.add_request('job', job_id, work, mesh.checked_size('input', input, 255), checked);
-  return job_id;
+  job := mesh.add_job(coalesce(checked ->> 'namespace', 'default'),
+    coalesce(checked ->> 'id', mesh.new_id()), work,
+    mesh.checked_value('input', input, max_kib => 255, max_levels => 32), checked,
+    called_at => floor(date_part('epoch', clock_timestamp()) * 1000)::bigint, place => null);
+  if job.work <> work then
+    raise unique_violation using
+      message = format('no Job for %s was enqueued, because %s is a Job of %s',
+        work, job.id, job.work),
+      hint = 'All handlers share one set of ids, so add a prefix.';
+  end if;
+  return job.id;
 end $$;
 
 create or replace function :schema.send(
@@ -43,90 +41,35 @@ declare
   job record;
 begin
   perform mesh.check_name('job_id', job_id, 500), mesh.check_name('name', name, 200);
-  -- One snapshot, because a worker may be turning the request into the Job.
-  select j.status, j.created_at, exists (select from mesh.requests r
-      where r.namespace = job_namespace and r.id = job_id and r.kind = 'job') as is_requested
-  into job
-  from (select) one left join mesh.jobs j on j.namespace = job_namespace and j.id = job_id;
-  if job.is_requested or job.status in ('pending', 'running') then
-    perform mesh.check_mailbox(job_namespace, job_id, job.created_at,
-      name || chr(10) || (checked ->> 'idempotencyKey'));
-    perform mesh.add_request(
-      'message', job_id, name, mesh.checked_size('value', value, 64), checked);
-  elsif job.status is null then
+  select j.status, j.created_at, messages.* into job
+  from mesh.jobs j, lateral (
+    select count(*) filter (where m.value <> '') as unread,
+      bool_or(m.name = send.name || chr(10) || (checked ->> 'idempotencyKey')) as is_repeated
+    from mesh.job_data m
+    where m.namespace = j.namespace and m.id = j.id and m.created_at = j.created_at
+      and m.kind = 'message') messages
+  where j.namespace = job_namespace and j.id = job_id;
+  if not found then
     raise no_data_found using message = format('there is no Job %s in %s', job_id, job_namespace),
-      hint = 'Check the id and the namespace. The duplicate of a unique key never becomes a Job.';
-  elsif not exists (select from mesh.job_data m
-    where m.namespace = job_namespace and m.id = job_id and m.created_at = job.created_at
-      and m.kind = 'message' and m.name = send.name || chr(10) || (checked ->> 'idempotencyKey'))
-  then
+      hint = 'Check the id and the namespace.';
+  elsif job.is_repeated then
+    return;
+  elsif job.status not in ('pending', 'running') then
     raise object_not_in_prerequisite_state using
       message = format('the message %s was not sent to %s: the Job has finished', name, job_id),
       hint = 'Send messages only to a Job that is pending or running.';
-  end if;
-end $$;
-
--- Raises an error if the id belongs to a Job of another handler that has not expired.
-create or replace function mesh.check_id(job_namespace text, job_id text, job_work text)
-returns void language plpgsql
-:pinned_plans as $$
-declare
-  owner constant text := coalesce(
-    (select work from mesh.jobs where namespace = job_namespace and id = job_id
-      and (status in ('pending', 'running')
-        or wake_at > date_part('epoch', clock_timestamp()) * 1000 is not false)),
-    (select name from mesh.requests
-      where namespace = job_namespace and id = job_id and kind = 'job' order by seq limit 1));
-begin
-  if owner <> job_work then
-    raise unique_violation using
-      message = format('no Job for %s was enqueued, because %s is a Job of %s',
-        job_work, job_id, owner),
-      hint = 'All handlers share one set of ids, so add a prefix.';
-  end if;
-end $$;
-
--- Raises an error if the Job has as many unread messages as it may, unless the new one repeats an
--- idempotencyKey. entry_name is that of the new message in job_data, or null without such a key.
-create or replace function mesh.check_mailbox(
-  job_namespace text, job_id text, job_created_at bigint, entry_name text)
-returns void language plpgsql as $$
-begin
-  if (select count(*) filter (where is_unread) >= :max_unread
-      and bool_or(name = entry_name) is not true
-    from (select name, bool_and(is_unread) as is_unread
-      from (select name collate "C", value <> '' as is_unread from mesh.job_data
-        where namespace = job_namespace and id = job_id and created_at = job_created_at
-          and kind = 'message'
-        union all
-        select name || chr(10) || coalesce(options::jsonb ->> 'idempotencyKey', chr(10) || seq), true
-        from mesh.requests
-        where namespace = job_namespace and id = job_id and kind = 'message') sent
-      group by name) messages)
-  then
+  elsif job.unread >= :max_unread then
     raise program_limit_exceeded using
       message = format('no message was sent to %s: a Job can have at most %s unread messages',
         job_id, :max_unread),
       hint = 'Send it once some were received.';
   end if;
+  perform mesh.add_message(job_namespace, job_id, job.created_at, name,
+    mesh.checked_value('value', value, max_kib => 64, max_levels => 1000),
+    checked ->> 'idempotencyKey', floor(date_part('epoch', clock_timestamp()) * 1000)::bigint);
 end $$;
 
--- Stores a request, and notifies the workers. The number in the notification, from which workers
--- compute which of them acts, is the transaction's id. So all notifications of one transaction are
--- equal, and PostgreSQL merges them.
-create or replace function mesh.add_request(
-  kind text, job_id text, name text, value text, options jsonb)
-returns void language plpgsql as $$
-begin
-  insert into mesh.requests (namespace, id, kind, name, value, options, called_at)
-  values (coalesce(options ->> 'namespace', 'default'), job_id, kind, name, value,
-    (options - 'namespace')::text, floor(date_part('epoch', clock_timestamp()) * 1000));
-  perform pg_notify(:channel,
-    format('jobs -.%s %s', pg_current_xact_id(), json_build_array(:has_requests)));
-end $$;
-
--- The options without those that are null, with startAt in epoch milliseconds, and with the digest
--- of a long unique key.
+-- The options without those that are null, and with startAt in epoch milliseconds.
 create or replace function mesh.checked_options(given jsonb, allowed text[])
 returns jsonb language plpgsql as $$
 declare
@@ -166,11 +109,6 @@ begin
           * 1000)));
     end if;
   end loop;
-  -- As storedKey in model/flow-keys.ts. An index cannot compute this: convert_to is not immutable.
-  if octet_length(convert_to(options ->> 'unique', 'UTF8')) > :max_stored_key_bytes then
-    options := options || jsonb_build_object(
-      'digest', encode(sha256(convert_to(options ->> 'unique', 'UTF8')), 'hex'));
-  end if;
   return jsonb_strip_nulls(options);
 end $$;
 
@@ -230,17 +168,22 @@ begin
   end if;
 end $$;
 
--- Returns the value as text, or raises an error if that exceeds max_kib.
-create or replace function mesh.checked_size(argument text, value jsonb, max_kib int)
-returns text language plpgsql as $$
+-- Returns the value as it is stored, or raises an error if it is too large or too deep.
+create or replace function mesh.checked_value(
+  argument text, value jsonb, max_kib int, max_levels int)
+returns jsonb language plpgsql strict as $$
 declare
-  serialized constant text := value::text;
+  bytes constant int := octet_length(value::text);
 begin
-  if octet_length(serialized) > max_kib * 1024 then
+  if bytes > max_kib * 1024 then
     raise program_limit_exceeded using
       message = format('%s has %s KiB, at most %s are allowed',
-        argument, ceil(octet_length(serialized) / 1024.0), max_kib),
+        argument, ceil(bytes / 1024.0), max_kib),
       hint = 'Store it elsewhere and pass its key.';
+  elsif bytes > 2 * max_levels and value @? format('strict $.**{%s}', max_levels + 1)::jsonpath then
+    raise program_limit_exceeded using
+      message = format('%s is nested more than %s levels deep', argument, max_levels),
+      hint = 'Flatten it, or pass it as a string.';
   end if;
-  return serialized;
+  return mesh.with_exact_numbers(value);
 end $$;
