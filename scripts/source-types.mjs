@@ -1,9 +1,7 @@
-// `npm run types:src`: type-checks the sources with TypeScript's native compiler; with `--tests`,
-// as in `npm run types`, the tests too. That compiler has no `baseUrl`, which tsup and
-// dependency-cruiser need, so each project is checked through a temporary configuration that
-// extends it.
+// `npm run types:src`: type-checks the sources; with `--tests`, as in `npm run types`, the tests
+// too. Each project is checked through a temporary configuration that selects its files.
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { toolEntry } from "./child-process.mjs";
 
@@ -20,19 +18,9 @@ const projects = {
   ],
 };
 
-const tsgo = toolEntry("@typescript/native-preview", "tsgo");
-const base = JSON.parse(readFileSync("packages/config/tsconfig.base.json", "utf8"));
+const tsc = toolEntry("@typescript/native", "tsc");
 const absolute = (paths) => paths?.map((path) => resolve(path));
-const compilerOptions = {
-  baseUrl: null,
-  paths: Object.fromEntries(
-    Object.entries(base.compilerOptions.paths).map(([name, paths]) => [name, absolute(paths)]),
-  ),
-  incremental: false,
-  tsBuildInfoFile: null,
-  // The default of TypeScript 5, which allows the dashboard's imports of style sheets.
-  noUncheckedSideEffectImports: false,
-};
+const compilerOptions = { incremental: false, tsBuildInfoFile: null };
 
 mkdirSync(".turbo", { recursive: true });
 const folder = mkdtempSync(".turbo/source-types-");
@@ -45,7 +33,7 @@ for (const [project, sources] of Object.entries(projects)) {
   writeFileSync(config, JSON.stringify({ extends: resolve(project), compilerOptions, include }));
   // Parallel checkers repeat each other's work, and other steps use the other cores.
   const args = ["--project", config, "--singleThreaded", "--pretty", "false"];
-  const { status, stdout, error } = spawnSync(process.execPath, [tsgo, ...args], {
+  const { status, stdout, error } = spawnSync(process.execPath, [tsc, ...args], {
     encoding: "utf8",
     stdio: ["ignore", "pipe", "inherit"],
   });

@@ -17,7 +17,7 @@ export function packageBuild(entry: string[]): Options {
     // Declarations are most of a build's time, and nobody needs them to start something.
     ...(process.env.MESH_BUILD !== "run" && { onSuccess: () => buildDeclarations(entry) }),
     clean: true,
-    target: "es2024",
+    target: "es2025",
     platform: "neutral",
     splitting: true,
     noExternal: INTERNAL_ENTRIES,

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /** One seed for all property tests, so that names and failures are the same in every run. */
 const seed = Number(process.env.FC_SEED ?? 20260906);

@@ -5,7 +5,7 @@ import { defineConfig, type Options } from "tsup";
 const script: Options = {
   format: ["iife"],
   platform: "browser",
-  target: "es2024",
+  target: "es2025",
   noExternal: [/./],
   minify: true,
   dts: false,

@@ -52,8 +52,9 @@ function versionProblems(root) {
 
 function wrongVersions(dependencies, prefix, own) {
   return Object.entries(dependencies).flatMap(([name, wanted]) => {
-    const version = wanted.slice(prefix.length);
-    if (!wanted.startsWith(prefix) || !exact.test(version)) {
+    const range = wanted.replace(/^npm:.+@/, "");
+    const version = range.slice(prefix.length);
+    if (!range.startsWith(prefix) || !exact.test(version)) {
       return [`${name} ${wanted} is not ${prefix === "" ? "an exact version" : "a caret range"}`];
     }
     const here = own.get(name) ?? version;

@@ -1,5 +1,5 @@
 // Purity of the pure packages: no clock, no dice, no input or output, nothing of the process.
-// What the compiler can refuse it refuses (lib ES2023, no types); this holds the rest.
+// What the compiler can refuse it refuses (lib ES2025, no types); this holds the rest.
 import { builtinModules } from "node:module";
 import { ts } from "./compiler.mjs";
 import { isPureSource, listFiles, parseSource, problemAt, readText, walk } from "./source-tree.mjs";

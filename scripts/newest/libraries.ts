@@ -13,7 +13,7 @@ export const WORKSPACE_LIBRARIES: readonly string[] = [
   "@opentelemetry/api",
   "@opentelemetry/context-async-hooks",
   "@opentelemetry/sdk-metrics",
-  "@opentelemetry/sdk-trace-base",
+  "@opentelemetry/sdk-trace",
   "@photostructure/sqlite",
   "date-fns",
   "date-fns-tz",

@@ -1,5 +1,5 @@
 import { deepStrictEqual, ok } from "node:assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { it } from "vitest";
 import type { LedgerRow } from "../src/decide/backfill.ts";
 import {
@@ -51,7 +51,7 @@ interface World {
 /** A row, with the occurrences that it stands for. */
 type Row = LedgerRow & { readonly covered: readonly number[] };
 
-it("a backfill repeats no work, runs each gap that a row proves, and reports the rest (D10)", () => {
+it("a backfill repeats no work, runs each gap that a row proves, and reports the rest (D10)", async () => {
   const missed = fc.constantFrom("All", "Latest", "None");
   const law = fc.property(hours, hours, missed, histories, (hour, created, missed, history) => {
     const now = START + created * HOUR;
@@ -75,7 +75,7 @@ it("a backfill repeats no work, runs each gap that a row proves, and reports the
       else backfill(world, Math.max(world.now - value * DAY, START - 3 * DAY));
     }
   });
-  fc.assert(law, { numRuns: 1500 });
+  await fc.assert(law, { numRuns: 1500 });
 });
 
 function backfill(world: World, after: number): void {

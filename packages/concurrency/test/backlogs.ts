@@ -1,6 +1,6 @@
 // A random expression is seldom due at a random time. This generates schedules whose occurrences
 // are known by arithmetic, and puts the clock at or beside an edge of one of the rules.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { ConcurrencyPolicy, Interval, ScheduleSpec, ScheduleState } from "../src/index.ts";
 import { spreadOffsetMs } from "../src/internal.ts";
 import { runNameOf } from "./reference-decision.ts";

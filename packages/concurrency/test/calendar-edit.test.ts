@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import {
   createSchedule,
@@ -25,7 +25,7 @@ function edit(state: ScheduleState, fields: Fields, now: number) {
   return { ran: evidence.due, ...updateSchedule(schedule, { name: "pay", ...fields }, { now }) };
 }
 
-it("warns exactly if the edit changes the number of runs in the month", () => {
+it("warns exactly if the edit changes the number of runs in the month", async () => {
   const calendar = fc.record({
     schedule: fc.constantFrom("0 9 * * 1-5", "0 17 * * 1-5"),
     monthlyPosition: fc.constantFrom(1, 2, -1, -2),
@@ -41,7 +41,7 @@ it("warns exactly if the edit changes the number of runs in the month", () => {
     const expected = [["timing.run-lost"], [], ["timing.run-repeated"]][ran.length + due.length];
     expect(warnings.map(({ code }) => code)).toEqual(expected);
   });
-  fc.assert(law, { numRuns: 300 });
+  await fc.assert(law, { numRuns: 300 });
 });
 
 it.each<[string, Fields, Fields, string[]]>([

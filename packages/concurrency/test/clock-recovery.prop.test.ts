@@ -1,5 +1,5 @@
 import { ok, strictEqual } from "node:assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   type DecidedRow,
@@ -55,8 +55,8 @@ const specs: fc.Arbitrary<Partial<ScheduleSpec>> = fc.record({
 describe("a clock that ran ahead (D9)", () => {
   it.each([true, false])(
     "nothing runs twice, and what never ran comes due in its own time (ledger: %s)",
-    (keepsLedger) => {
-      fc.assert(
+    async (keepsLedger) => {
+      await fc.assert(
         fc.property(
           specs,
           fc.constantFrom(1, 30, 600, 527_040),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { decideSchedule, type Interval, type ScheduleState } from "../src/index.ts";
 import { scheduleStates } from "../src/testing.ts";
@@ -14,8 +14,8 @@ const someDecided = fc.array(
 );
 
 describe("occurrences that are already decided (D9)", () => {
-  it("are left out of everything: due, intervals, the newest and the next", () => {
-    fc.assert(
+  it("are left out of everything: due, intervals, the newest and the next", async () => {
+    await fc.assert(
       fc.property(
         scheduleStates(),
         fc.constantFrom(60_000, 600_000, 3_600_000, 20_000_000),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   checkSchedule,
@@ -75,7 +75,7 @@ describe("a state of version 1 (D1)", () => {
     ["America/Santiago", "2027-09-05T04:00Z", 0, 23],
   ])(
     "in %s runs once on the day of %s, whenever it is upgraded",
-    (timezone, time, hour, lateHours) => {
+    async (timezone, time, hour, lateHours) => {
       const changeAt = Date.parse(time);
       const dateOf = new Intl.DateTimeFormat("sv", { timeZone: timezone }).format;
       const span = fc.oneof(
@@ -103,7 +103,7 @@ describe("a state of version 1 (D1)", () => {
           expect(days).toEqual([...new Set(days)]);
         },
       );
-      fc.assert(law);
+      await fc.assert(law);
     },
   );
 });

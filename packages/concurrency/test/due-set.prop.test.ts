@@ -1,6 +1,6 @@
 import { deepStrictEqual, strictEqual, throws } from "node:assert";
 import type { ZoneSource } from "@mesh/cron";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, it } from "vitest";
 import {
   type ActiveRun,
@@ -26,7 +26,7 @@ const SINGLE_RUNS = (["pending", "running", "stopping"] as const).map((status) =
 ]);
 
 describe.each([...POLICIES, undefined])("under the policy %s", (policy) => {
-  it("a decision is the one that the rules give, one occurrence at a time (D2 to D10)", () => {
+  it("a decision is the one that the rules give, one occurrence at a time (D2 to D10)", async () => {
     const law = fc.property(backlogs(policy), activeRuns(), (backlog, someRuns) => {
       const { state, now, namesInUse, decided } = backlog;
       const options = {
@@ -42,7 +42,7 @@ describe.each([...POLICIES, undefined])("under the policy %s", (policy) => {
         strictEqual(stopRequest(decision), request);
       }
     });
-    fc.assert(law, { numRuns: 200 });
+    await fc.assert(law, { numRuns: 200 });
   });
 
   it("Skip and Supersede act as Queue beside a backfill (D10)", () => {
@@ -53,18 +53,18 @@ describe.each([...POLICIES, undefined])("under the policy %s", (policy) => {
 
 const anyBacklog = fc.oneof(...POLICIES.map(backlogs));
 
-it("the next occurrence is the first after the base that is not due (D2)", () => {
+it("the next occurrence is the first after the base that is not due (D2)", async () => {
   const law = fc.property(anyBacklog, ({ state, now, baseAt, through, included }) => {
     const next = included.find((at) => at > baseAt && at > through);
     strictEqual(nextOccurrenceOf(state, { now }), state.spec.suspended ? undefined : next);
   });
-  fc.assert(law, { numRuns: 200 });
+  await fc.assert(law, { numRuns: 200 });
 });
 
-it("occurrences come from the zone data that is passed (C7a)", () => {
+it("occurrences come from the zone data that is passed (C7a)", async () => {
   const spec = { name: "a", schedule: "0 12 * * *", timezone: "Test/Zone" };
   const state: ScheduleState = { v: 1, uid: "s1", generation: 1, spec, createdAt: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: -600, max: 600 }), (offsetMinutes) => {
       const zones: ZoneSource = {
         version: "generated",
@@ -79,8 +79,8 @@ it("occurrences come from the zone data that is passed (C7a)", () => {
   );
 });
 
-it("the evidence holds the inputs, and replays unless it is altered (D9a)", () => {
-  fc.assert(
+it("the evidence holds the inputs, and replays unless it is altered (D9a)", async () => {
+  await fc.assert(
     fc.property(anyBacklog, activeRuns(), (backlog, active) => {
       const { state, now, namesInUse, decided, through } = backlog;
       const decision = decideSchedule(state, active, { now, namesInUse, decided });
@@ -105,14 +105,14 @@ it("the evidence holds the inputs, and replays unless it is altered (D9a)", () =
   );
 });
 
-it("nothing is due without a valid time, and the error names it", () => {
+it("nothing is due without a valid time, and the error names it", async () => {
   const invalid = fc.constantFrom<unknown>(undefined, {}, { now: Number.NaN }, { now: "12:00" });
   const law = fc.property(anyBacklog, invalid, ({ state }, given) => {
     const options = given as { now: number };
     throws(() => nextOccurrenceOf(state, options), /Error: now /);
     throws(() => decideSchedule(state, [], options), /Error: now /);
   });
-  fc.assert(law, { numRuns: 30 });
+  await fc.assert(law, { numRuns: 30 });
 });
 
 /** The whole decision, assembled from the fates that the reference gives single occurrences. */

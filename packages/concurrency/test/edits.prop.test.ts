@@ -1,5 +1,5 @@
 import { deepStrictEqual } from "node:assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { it } from "vitest";
 import {
   type ConcurrencyPolicy,
@@ -83,7 +83,7 @@ interface World {
 
 it.each<ConcurrencyPolicy>(["Allow", "Forbid", "Replace", "Queue"])(
   "%s runs once what came due, under the timing of that moment, through edits and resumes (D2a)",
-  (concurrencyPolicy) => {
+  async (concurrencyPolicy) => {
     const limits = fc.constantFrom(2, 100);
     const law = fc.property(changes, limits, histories, (first, missedScheduleLimit, history) => {
       const spec = { name: "a", schedule: "*/20 * * * *", missed: "All", ...first } as const;
@@ -106,7 +106,7 @@ it.each<ConcurrencyPolicy>(["Allow", "Forbid", "Replace", "Queue"])(
       while (decide(world, false) > 0);
       deepStrictEqual(dueBy(world, world.now), []);
     });
-    fc.assert(law, { numRuns: 200 });
+    await fc.assert(law, { numRuns: 200 });
   },
 );
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { decideBacklog, decideWait } from "../src/internal.ts";
 
@@ -27,8 +27,8 @@ const metered = <T>(usage: T) => ({
   starts: [] as { count: number; expiresAt: number }[],
 });
 
-it("a backlog waits as if its Jobs were started one by one", () => {
-  fc.assert(
+it("a backlog waits as if its Jobs were started one by one", async () => {
+  await fc.assert(
     fc.property(limitsOf, workersOf, dueOf, (limits, given, due) => {
       const workers = structuredClone(given);
       const handler = metered({ running: 0 });

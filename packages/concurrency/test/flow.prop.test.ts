@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { decideStarts } from "../src/index.ts";
 import { debouncedDueAt } from "../src/internal.ts";
@@ -9,10 +9,10 @@ const usage = fc.record({
   starts: fc.array(fc.record({ count: small, expiresAt: fc.nat(20) }), { maxLength: 4 }),
 });
 
-it("the count is the most starts that exceed no limit", () => {
+it("the count is the most starts that exceed no limit", async () => {
   const concurrencies = fc.record({ global: small, perGroup: small, perProcess: small });
   const rates = fc.record({ starts: small, perSeconds: small, perGroup: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(
       concurrencies,
       rates,
@@ -43,8 +43,8 @@ it("the count is the most starts that exceed no limit", () => {
   );
 });
 
-it("a rate limit opens exactly at its wake time", () => {
-  fc.assert(
+it("a rate limit opens exactly at its wake time", async () => {
+  await fc.assert(
     fc.property(small, usage, (starts, { starts: others }) => {
       const handler = { running: 0, starts: [...others, { count: starts, expiresAt: 5 }] };
       const at = (now: number) =>

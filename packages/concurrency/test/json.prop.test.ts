@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   type ActiveRun,
@@ -27,8 +27,8 @@ function isPlainData<T>(value: T): T {
 const laterBy = fc.constantFrom(0, 59_999, 60_000, 600_000, 90_000_000);
 
 describe("exported data is plain JSON, and a copy works in its place", () => {
-  it("ScheduleSpec and ScheduleState", () => {
-    fc.assert(
+  it("ScheduleSpec and ScheduleState", async () => {
+    await fc.assert(
       fc.property(scheduleStates(), (state) => {
         isPlainData(state.spec);
         const copy = isPlainData(state);
@@ -37,8 +37,8 @@ describe("exported data is plain JSON, and a copy works in its place", () => {
     );
   });
 
-  it("ScheduleEdit and Interval", () => {
-    fc.assert(
+  it("ScheduleEdit and Interval", async () => {
+    await fc.assert(
       fc.property(scheduleStates(), scheduleSpecs(), laterBy, (state, other, later) => {
         const now = baseOf(state) + later;
         const suspended = isPlainData(suspendSchedule(state, { now }));
@@ -48,8 +48,8 @@ describe("exported data is plain JSON, and a copy works in its place", () => {
     );
   });
 
-  it("ActiveRun, Evidence, Outcome, Wake and Decision", () => {
-    fc.assert(
+  it("ActiveRun, Evidence, Outcome, Wake and Decision", async () => {
+    await fc.assert(
       fc.property(
         scheduleStates(),
         activeRuns(),
@@ -75,8 +75,8 @@ describe("exported data is plain JSON, and a copy works in its place", () => {
     );
   });
 
-  it("SimulatedStep", () => {
-    fc.assert(
+  it("SimulatedStep", async () => {
+    await fc.assert(
       fc.property(scheduleStates(), laterBy, (state, later) => {
         const through = baseOf(state) + later;
         isPlainData(simulate(state, { through, runSeconds: 90, limit: 50 }));

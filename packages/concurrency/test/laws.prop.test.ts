@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   type ConcurrencyPolicy,
@@ -36,8 +36,8 @@ function play(state: ScheduleState, events: readonly Parameters<typeof happen>[1
 }
 
 describe("the laws of D11", () => {
-  it("each occurrence is decided exactly once or still due, in any number of passes", () => {
-    fc.assert(
+  it("each occurrence is decided exactly once or still due, in any number of passes", async () => {
+    await fc.assert(
       fc.property(scheduleSpecs(), instants(), scheduleEvents(), (spec, now, events) => {
         const world = worldOf(stateOf(spec, now));
         let through = now;
@@ -74,8 +74,8 @@ describe("the laws of D11", () => {
 
   it.each(["Allow", "Replace"] as const)(
     "%s creates the same set in one pass or in many, with and without a limit",
-    (policy) => {
-      fc.assert(
+    async (policy) => {
+      await fc.assert(
         fc.property(
           lossless(policy),
           fc.constantFrom(1, 2, 3, 100),
@@ -105,8 +105,8 @@ describe("the laws of D11", () => {
     },
   );
 
-  it("the base never goes back", () => {
-    fc.assert(
+  it("the base never goes back", async () => {
+    await fc.assert(
       fc.property(scheduleSpecs(), instants(), scheduleEvents(), (spec, now, events) => {
         const world = worldOf(stateOf(spec, now));
         for (const event of events) {
@@ -119,8 +119,8 @@ describe("the laws of D11", () => {
     );
   });
 
-  it("a clock that steps back creates nothing that was not already due", () => {
-    fc.assert(
+  it("a clock that steps back creates nothing that was not already due", async () => {
+    await fc.assert(
       fc.property(
         scheduleStates(),
         activeRuns(),
@@ -143,15 +143,15 @@ describe("the laws of D11", () => {
 
   it.each(["Skip", "Queue", "Supersede"] as const)(
     "a %s decision creates at most one run, and only while none is active or stopping",
-    (policy) => {
-      fc.assert(
+    async (policy) => {
+      await fc.assert(
         fc.property(scheduleStates({ policy }), activeRuns(), laterBy, (state, active, later) => {
           const { outcomes } = decideSchedule(state, active, { now: baseOf(state) + later });
           const created = outcomes.filter(({ outcome }) => outcome === "create").length;
           expect(created).toBeLessThanOrEqual(active.length === 0 ? 1 : 0);
         }),
       );
-      fc.assert(
+      await fc.assert(
         fc.property(
           scheduleSpecs({ policy }),
           instants(),
@@ -171,8 +171,8 @@ describe("the laws of D11", () => {
     },
   );
 
-  it("under Queue runs start in order, all that are neither expired nor passed over", () => {
-    fc.assert(
+  it("under Queue runs start in order, all that are neither expired nor passed over", async () => {
+    await fc.assert(
       fc.property(
         scheduleSpecs({ policy: "Queue" }),
         instants(),
@@ -189,8 +189,8 @@ describe("the laws of D11", () => {
     );
   });
 
-  it("deciding twice without committing gives the same decision", () => {
-    fc.assert(
+  it("deciding twice without committing gives the same decision", async () => {
+    await fc.assert(
       fc.property(scheduleStates(), activeRuns(), laterBy, (state, active, later) => {
         const options = { now: baseOf(state) + later };
         const first = decideSchedule(state, active, options);
@@ -199,8 +199,8 @@ describe("the laws of D11", () => {
     );
   });
 
-  it("deciding again at the same now creates only what the limit had cut off", () => {
-    fc.assert(
+  it("deciding again at the same now creates only what the limit had cut off", async () => {
+    await fc.assert(
       fc.property(scheduleStates(), activeRuns(), laterBy, (state, active, later) => {
         const now = baseOf(state) + later;
         const world: World = { ...worldOf(state), now, runs: active };
@@ -217,8 +217,8 @@ describe("the laws of D11", () => {
 });
 
 describe("the shape of a decision (D9)", () => {
-  it("every due occurrence has exactly one outcome, in order", () => {
-    fc.assert(
+  it("every due occurrence has exactly one outcome, in order", async () => {
+    await fc.assert(
       fc.property(scheduleStates(), activeRuns(), laterBy, (state, active, later) => {
         const { outcomes, evidence } = decideSchedule(state, active, {
           now: baseOf(state) + later,
@@ -237,8 +237,8 @@ describe("the shape of a decision (D9)", () => {
     );
   });
 
-  it("once one is held, all later ones of that decision are held", () => {
-    fc.assert(
+  it("once one is held, all later ones of that decision are held", async () => {
+    await fc.assert(
       fc.property(scheduleStates(), activeRuns(), laterBy, fc.nat(3), (state, active, later, n) => {
         const now = baseOf(state) + later;
         const free = decideSchedule(state, active, { now });
@@ -251,8 +251,8 @@ describe("the shape of a decision (D9)", () => {
     );
   });
 
-  it("the wake never lies in the past, and an immediate one means progress", () => {
-    fc.assert(
+  it("the wake never lies in the past, and an immediate one means progress", async () => {
+    await fc.assert(
       fc.property(scheduleStates(), activeRuns(), laterBy, (state, active, later) => {
         const now = baseOf(state) + later;
         const { wake, schedule } = decideSchedule(state, active, { now });
@@ -263,8 +263,8 @@ describe("the shape of a decision (D9)", () => {
     );
   });
 
-  it("no occurrence comes due between now and the wake (no polling needed)", () => {
-    fc.assert(
+  it("no occurrence comes due between now and the wake (no polling needed)", async () => {
+    await fc.assert(
       fc.property(scheduleStates(), laterBy, (state, later) => {
         const now = baseOf(state) + later;
         const { wake, schedule } = decideSchedule(state, [], { now });
@@ -275,8 +275,8 @@ describe("the shape of a decision (D9)", () => {
     );
   });
 
-  it("a replay of the evidence is the decision (D9a)", () => {
-    fc.assert(
+  it("a replay of the evidence is the decision (D9a)", async () => {
+    await fc.assert(
       fc.property(scheduleStates(), activeRuns(), laterBy, (state, active, later) => {
         const decision = decideSchedule(state, active, { now: baseOf(state) + later });
         expect(replayDecision(JSON.parse(JSON.stringify(decision.evidence)))).toEqual(decision);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   backfillName,
@@ -19,10 +19,10 @@ describe("names of runs (D10)", () => {
     expect(backfillName("report", "b7", at("09:05"))).toBe("report-bb7-202610130905");
   });
 
-  it("the stamp is the UTC date and time of any instant in four-digit years", () => {
+  it("the stamp is the UTC date and time of any instant in four-digit years", async () => {
     const year0 = -62_167_219_200_000;
     const year9999 = 253_402_300_799_999;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: year0, max: year9999 }), (instant) => {
         const stamp = new Date(instant).toISOString().replace(/\D/g, "").slice(0, 12);
         expect(occurrenceName("a", instant)).toBe(`a-${stamp}`);

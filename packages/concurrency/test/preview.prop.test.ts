@@ -7,7 +7,7 @@ import {
   parseSchedule,
   timetable,
 } from "@mesh/cron";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { createSchedule } from "../src/index.ts";
 import { dueBy } from "./example-schedule.ts";
@@ -47,7 +47,7 @@ const hours = fc.constantFrom("H", "H", "H,12", "0-H", "0-23", "*/2", "*");
 
 it.each([undefined, ...CRON_DIALECTS])(
   "a search, a timetable and a stored schedule agree at a clock change in the dialect %s",
-  (dialect) => {
+  async (dialect) => {
     const property = fc.property(
       fc.constantFrom(...changes),
       fc.record({ minute: minutes, hour: hours, shift: fc.constantFrom(0, 1) }),
@@ -65,6 +65,6 @@ it.each([undefined, ...CRON_DIALECTS])(
         expect(timetable(spec).between(after, through)).toEqual(due);
       },
     );
-    fc.assert(property);
+    await fc.assert(property);
   },
 );

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   type Decision,
@@ -32,8 +32,8 @@ function alike(of: ReadonlyMap<number, string>): Map<number, string> {
 const laterBy = fc.constantFrom(0, 30_000, 60_000, 119_000, 600_000, 5_400_000);
 
 describe("decisions against the rules, read one occurrence at a time", () => {
-  it("every occurrence has the fate that D2 to D8 give it", () => {
-    fc.assert(
+  it("every occurrence has the fate that D2 to D8 give it", async () => {
+    await fc.assert(
       fc.property(
         scheduleStates(),
         activeRuns(),
@@ -164,8 +164,8 @@ const commands: fc.Arbitrary<Act>[] = [
 ];
 
 describe("a schedule's life, as commands", () => {
-  it("keeps to the reference through any sequence of events, duplicated, late and stale", () => {
-    fc.assert(
+  it("keeps to the reference through any sequence of events, duplicated, late and stale", async () => {
+    await fc.assert(
       fc.property(
         scheduleStates(),
         fc.commands([...commands, ...commands.slice(0, 3)], { maxCommands: 60 }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { type ConcurrencyPolicy, type SimulatedStep, simulate } from "../src/index.ts";
 import { scheduleStates } from "../src/testing.ts";
@@ -165,8 +165,8 @@ describe("what would happen", () => {
     expect(() => simulate(schedule(), options as Parameters<typeof simulate>[1])).toThrow(message);
   });
 
-  it("Skip, Queue and Supersede never run two at once, whatever the spec", () => {
-    fc.assert(
+  it("Skip, Queue and Supersede never run two at once, whatever the spec", async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom("Skip", "Queue", "Supersede").chain((policy) => scheduleStates({ policy })),
         fc.constantFrom(0, 30, 90, 5000),

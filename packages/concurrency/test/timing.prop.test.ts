@@ -1,5 +1,5 @@
 import { deepStrictEqual, ok } from "node:assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import {
   type ActiveRun,
@@ -27,7 +27,7 @@ const ticks = fc.array(fc.tuple(fc.nat(40 * HOUR), fc.boolean()), { maxLength: 8
 it.each(POLICIES)(
   "%s records each occurrence once across a clock change",
   { timeout: 60_000 },
-  (concurrencyPolicy) => {
+  async (concurrencyPolicy) => {
     const fields = fc.record({
       everySeconds: fc.integer({ min: 20_000, max: 90_000 }),
       excludedDates: fc.subarray(["2026-10-24", "2026-10-25", "2026-10-27"]),
@@ -75,13 +75,13 @@ it.each(POLICIES)(
       }
       expect(recorded.sort()).toEqual(all);
     });
-    fc.assert(law);
+    await fc.assert(law);
   },
 );
 
 it.each(POLICIES)(
   "%s decides a spread interval like its expression, only later",
-  (concurrencyPolicy) => {
+  async (concurrencyPolicy) => {
     const deadline = fc.constantFrom(undefined, 600);
     const law = fc.property(
       ticks,
@@ -105,7 +105,7 @@ it.each(POLICIES)(
         }
       },
     );
-    fc.assert(law);
+    await fc.assert(law);
   },
 );
 

@@ -1,5 +1,5 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, it } from "vitest";
 import {
   type ConcurrencyPolicy,
@@ -69,15 +69,15 @@ const simulations = (concurrencyPolicy: ConcurrencyPolicy) =>
 describe("simulated runs (D3)", () => {
   it.each(POLICIES.filter((policy) => policy !== "Allow"))(
     "under %s they work one at a time, oldest first",
-    (policy) => {
+    async (policy) => {
       const law = fc.property(simulations(policy), ({ state, options }) => {
         checkInTurn(runsOf(simulate(state, options)));
       });
-      fc.assert(law);
+      await fc.assert(law);
     },
   );
 
-  it("under Allow those of an outage work one at a time, and the others never wait", () => {
+  it("under Allow those of an outage work one at a time, and the others never wait", async () => {
     const law = fc.property(simulations("Allow"), ({ state, options }) => {
       const runs = runsOf(simulate(state, options));
       checkInTurn(runs.filter(({ occurrenceAt }) => occurrenceAt <= options.from));
@@ -85,7 +85,7 @@ describe("simulated runs (D3)", () => {
       ok(onTime.length > 0);
       for (const run of onTime) strictEqual(run.startedAt, run.occurrenceAt);
     });
-    fc.assert(law);
+    await fc.assert(law);
   });
 });
 
@@ -97,7 +97,7 @@ const histories = fc.array(fc.oneof(fc.array(kinds, { maxLength: 4 }), fc.nat(3)
 
 it.each([...POLICIES, undefined])(
   "under %s one run has the turn while any needs it, and occurrences get it first (D3, D10)",
-  (policy) => {
+  async (policy) => {
     const needsTurn = (run: TurnRun) => (policy ?? "Allow") !== "Allow" || run.isCatchUp === true;
     const law = fc.property(histories, (history) => {
       let active: readonly TurnRun[] = [];
@@ -118,6 +118,6 @@ it.each([...POLICIES, undefined])(
         strictEqual(waitsFor, waiting.length > 0 ? line[0]?.id : undefined);
       }
     });
-    fc.assert(law);
+    await fc.assert(law);
   },
 );

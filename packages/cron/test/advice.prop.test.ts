@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import {
   admitCron,
@@ -42,22 +42,29 @@ const examples = [
   { text: "0 9 * * FRIL", dialect: "cron-parser" },
 ].map((example): [{ text: string; dialect: CronDialect }] => [example as never]);
 
-it.each([safeParseCron, admitCron, admitSchedule])("a rewrite by %o keeps every run", (parse) => {
-  let followed = 0;
-  const property = fc.property(scheduleText, ({ text, dialect }) => {
-    // The strict parser knows no dialects, and Cloudflare's weekday numbers look like its own.
-    if (parse === safeParseCron && dialect === "cloudflare" && /\d/.test(text.split(" ")[4] ?? ""))
-      return;
-    const rewritten = follow(text, parse);
-    if (rewritten === undefined || !admitSchedule(text, { dialect }).ok) return;
-    followed += 1;
-    expect(runsOf(rewritten), rewritten).toEqual(runsOf(text, dialect));
-  });
-  fc.assert(property, { examples });
-  expect(followed).toBeGreaterThan(0);
-});
+it.each([safeParseCron, admitCron, admitSchedule])(
+  "a rewrite by %o keeps every run",
+  async (parse) => {
+    let followed = 0;
+    const property = fc.property(scheduleText, ({ text, dialect }) => {
+      // The strict parser knows no dialects, and Cloudflare's weekday numbers look like its own.
+      if (
+        parse === safeParseCron &&
+        dialect === "cloudflare" &&
+        /\d/.test(text.split(" ")[4] ?? "")
+      )
+        return;
+      const rewritten = follow(text, parse);
+      if (rewritten === undefined || !admitSchedule(text, { dialect }).ok) return;
+      followed += 1;
+      expect(runsOf(rewritten), rewritten).toEqual(runsOf(text, dialect));
+    });
+    await fc.assert(property, { examples });
+    expect(followed).toBeGreaterThan(0);
+  },
+);
 
-it("a dialect is recommended only if it keeps every run; otherwise each is explained", () => {
+it("a dialect is recommended only if it keeps every run; otherwise each is explained", async () => {
   const property = fc.property(scheduleText, ({ text, dialect }) => {
     const [refused, meant] = [admitSchedule(text), admitSchedule(text, { dialect })];
     if (refused.ok || !meant.ok) return;
@@ -67,5 +74,5 @@ it("a dialect is recommended only if it keeps every run; otherwise each is expla
     expect(help).toContain(dialect);
     if (offered.length === 0) expect(help).toContain(describeCron(meant.value).slice(1, -1));
   });
-  fc.assert(property, { examples });
+  await fc.assert(property, { examples });
 });

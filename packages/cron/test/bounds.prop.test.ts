@@ -1,5 +1,5 @@
 import { deepStrictEqual, strictEqual } from "node:assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   CRON_DIALECTS,
@@ -77,25 +77,28 @@ describe.each(FIELDS)("$key from $min to $max (C1, C2)", (bounds) => {
   const all = Array.from({ length: max - min + 1 }, (_, index) => min + index);
   const steps = [...Array.from({ length: max }, (_, index) => index + 1), 9999];
 
-  it.each(refusedFields(bounds))("$field is $code at the part in brackets", ({ field, code }) => {
-    fc.assert(
-      fc.property(around(bounds, field), (marked) => {
-        const [before = "", found = "", after = ""] = marked.split(/[[\]]/);
-        const error = errorOf(before + found + after);
-        const [diagnostic] = error.diagnostics;
-        deepStrictEqual([error.field, diagnostic?.code, diagnostic?.found], [key, code, found]);
-        strictEqual(diagnostic?.range?.start.offset, before.length);
-        strictEqual(diagnostic?.range?.end.offset, before.length + found.length);
-        if (code === "cron.range") deepStrictEqual(diagnostic?.allowed, [`${min}-${max}`]);
-      }),
-      // The row fixes the error, and a case varies only its surroundings.
-      { numRuns: 10 },
-    );
-  });
+  it.each(refusedFields(bounds))(
+    "$field is $code at the part in brackets",
+    async ({ field, code }) => {
+      await fc.assert(
+        fc.property(around(bounds, field), (marked) => {
+          const [before = "", found = "", after = ""] = marked.split(/[[\]]/);
+          const error = errorOf(before + found + after);
+          const [diagnostic] = error.diagnostics;
+          deepStrictEqual([error.field, diagnostic?.code, diagnostic?.found], [key, code, found]);
+          strictEqual(diagnostic?.range?.start.offset, before.length);
+          strictEqual(diagnostic?.range?.end.offset, before.length + found.length);
+          if (code === "cron.range") deepStrictEqual(diagnostic?.allowed, [`${min}-${max}`]);
+        }),
+        // The row fixes the error, and a case varies only its surroundings.
+        { numRuns: 10 },
+      );
+    },
+  );
 
-  it("every value and every step is read as itself, wherever it stands", () => {
+  it("every value and every step is read as itself, wherever it stands", async () => {
     const written = (values: readonly number[]) => values.join(",");
-    fc.assert(
+    await fc.assert(
       fc.property(around(bounds, "N"), fc.constantFrom(...all), (expression, other) => {
         const read = (field: string) => written(parseCron(expression.replace("N", field))[key]);
         for (const value of all) {
@@ -135,7 +138,7 @@ describe.each(CRON_DIALECTS)("the bounds of the fields of %s", (dialect) => {
     ...(hasYear ? field("year", 1970, 2199, (at) => at.getUTCFullYear()) : []),
   ];
 
-  it.each(fields)("$name is $min to $max, wherever it stands", ({ name, min, max, read }) => {
+  it.each(fields)("$name is $min to $max, wherever it stands", async ({ name, min, max, read }) => {
     const unused = hasYear && (name === "weekday" ? "day of month" : "weekday");
     const others = (other: string) => (other === unused ? "?" : "*");
     const edges = [Math.max(min - 1, 0), min, max, max + 1];
@@ -154,14 +157,17 @@ describe.each(CRON_DIALECTS)("the bounds of the fields of %s", (dialect) => {
         expect(result.diagnostics).toMatchObject([{ allowed: [`${min}-${max}`] }]);
       }
     });
-    fc.assert(property, { numRuns: 25, examples: edges.map((edge): [number, "N"] => [edge, "N"]) });
+    await fc.assert(property, {
+      numRuns: 25,
+      examples: edges.map((edge): [number, "N"] => [edge, "N"]),
+    });
   });
 });
 
-it("a dialect's range or step stays within the bounds, also if it wraps around", () => {
+it("a dialect's range or step stays within the bounds, also if it wraps around", async () => {
   const steps = fc.constantFrom(1, 2, 5);
   const months = fc.integer({ min: 1, max: 12 });
-  fc.assert(
+  await fc.assert(
     fc.property(months, months, steps, (first, last, step) => {
       const read = (item: string) =>
         parseSchedule(`0 0 0 1 ${item} ?`, { dialect: "quartz" }).expressions[0]?.cron.month;
@@ -179,10 +185,10 @@ it("a dialect's range or step stays within the bounds, also if it wraps around",
   );
 });
 
-it("names stand for values within the bounds, and Spring's week runs from 1 to 7", () => {
+it("names stand for values within the bounds, and Spring's week runs from 1 to 7", async () => {
   const months = "JAN FEB MAR APR MAY JUN JUL AUG SEP OCT NOV DEC".split(" ");
   const weekdays = "MON TUE WED THU FRI SAT SUN".split(" ");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(11), fc.integer({ min: 1, max: 6 }), (month, day) => {
       const read = (weekday: string) =>
         parseSchedule(`0 0 0 * ${months[month]} ${weekday}`, { dialect: "spring" }).expressions[0]

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { literalStarts, vixieStarts, type Window } from "../src/crontab/starts.ts";
 import { convertCrontab, dialectStarts } from "../src/crontab.ts";
@@ -54,22 +54,25 @@ function converted(text: string, dialect: DialectName, window: Window, timeZone:
 }
 
 describe("a converted line occurs exactly when its dialect starts it (C14)", () => {
-  it.each(["vixie", "kubernetes", "quartz"] as const)("%s, on every kind of day", (dialect) => {
-    const starts = dialect === "vixie" ? vixieStarts : literalStarts;
-    fc.assert(
-      fc.property(dialectCase(dialect), fc.constantFrom(...WINDOWS), (line, window) => {
-        const found = converted(line.text, dialect, window, "UTC");
-        expect(found).toEqual(starts(line, window, (minute) => minute));
-      }),
-    );
-  });
+  it.each(["vixie", "kubernetes", "quartz"] as const)(
+    "%s, on every kind of day",
+    async (dialect) => {
+      const starts = dialect === "vixie" ? vixieStarts : literalStarts;
+      await fc.assert(
+        fc.property(dialectCase(dialect), fc.constantFrom(...WINDOWS), (line, window) => {
+          const found = converted(line.text, dialect, window, "UTC");
+          expect(found).toEqual(starts(line, window, (minute) => minute));
+        }),
+      );
+    },
+  );
 
   // Kubernetes itself errs where midnight is skipped or the clock changes by half an hour.
   it.each([
     ["vixie", "fixed times once", vixieStarts, [...PLAIN_CHANGES, ...ODD_CHANGES]],
     ["kubernetes", "as the clock shows", literalStarts, PLAIN_CHANGES],
-  ] as const)("%s, around changes of the clock: %s", (dialect, _, starts, changes) => {
-    fc.assert(
+  ] as const)("%s, around changes of the clock: %s", async (dialect, _, starts, changes) => {
+    await fc.assert(
       fc.property(
         dialectCase(dialect, { anyDate: true }),
         fc.constantFrom(...changes),
@@ -88,9 +91,9 @@ describe("the next starts in a dialect (C14)", () => {
   it.each([
     ["vixie", vixieStarts],
     ["kubernetes", literalStarts],
-  ] as const)("%s: they are those of its main loop, minute by minute", (dialect, starts) => {
+  ] as const)("%s: they are those of its main loop, minute by minute", async (dialect, starts) => {
     const change = fc.constantFrom(...PLAIN_CHANGES, ...ODD_CHANGES);
-    fc.assert(
+    await fc.assert(
       fc.property(dialectCase(dialect), change, fc.nat(2000), (line, [timeZone, at], before) => {
         const from = minuteOf(at) - before;
         const window = { from: from - 1440, through: from + 4000 };
@@ -140,9 +143,9 @@ const pieces = fc.constantFrom(
 );
 
 describe("any text at all (C14)", () => {
-  it("is converted, line after line, and each note marks what it found", () => {
+  it("is converted, line after line, and each note marks what it found", async () => {
     const dialects = fc.constantFrom<DialectName>("vixie", "kubernetes", "quartz");
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(pieces, { maxLength: 60 }), dialects, (parts, dialect) => {
         const text = parts.join("");
         const lines = convertCrontab(text, { dialect });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   checkTiming,
@@ -72,7 +72,7 @@ it("everyDays counts calendar days, also those that the expression does not matc
   expect(firstRuns(timing, 4)).toBe("01-25T09:00 01-28T09:00 02-03T09:00 02-09T09:00");
 });
 
-it("a cycle has the occurrences of its expression on the days that a counter selects", () => {
+it("a cycle has the occurrences of its expression on the days that a counter selects", async () => {
   const timings = fc.record({
     schedule: fc.constantFrom("30 10 * * 2", "30 2 * * *", "0 0,23 * * 0,6", "0 9 1-9,28-31 * *"),
     timezone: fc.constantFrom("UTC", "Europe/Berlin", "America/Santiago", "Pacific/Kiritimati"),
@@ -100,14 +100,14 @@ it("a cycle has the occurrences of its expression on the days that a counter sel
     expect(times.first(cut, through)).toBe(expected.find((at) => at > cut));
     expect(times.last(0, cut)).toBe(expected.findLast((at) => at <= cut));
   });
-  fc.assert(law);
+  await fc.assert(law);
 });
 
 describe.each([
   ["everyWeeks", 7],
   ["everyDays", 1],
 ] as const)("%s is 1 to 1000", (field, unitDays) => {
-  it("and repeats after exactly that many", () => {
+  it("and repeats after exactly that many", async () => {
     const edges = [0, 1, 1000, 1001, -1, 1.5, Number.NaN];
     const law = fc.property(fc.integer({ min: -2, max: 1002 }), (count) => {
       const timing = { schedule: "0 9 * * *", [field]: count, startAt: "2027-01-01T00:00Z" };
@@ -118,7 +118,7 @@ describe.each([
       const runs = timetable(timing).between(0, Date.UTC(2100, 0), unitDays + 1);
       expect(runs.at(-1)).toBe(Date.parse("2027-01-01T09:00Z") + count * unitDays * DAY);
     });
-    fc.assert(law, { numRuns: 25, examples: edges.map((edge): [number] => [edge]) });
+    await fc.assert(law, { numRuns: 25, examples: edges.map((edge): [number] => [edge]) });
   });
 });
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import {
   engineZones,
@@ -48,8 +48,8 @@ const dailyForm = fc.constantFrom(
   (time: string) => ({ schedule: `0 ${time} * * *`, dialect: "spring" as const }),
 );
 
-it("C9 by default, a daily time occurs once for each local day, when the clock first reaches it", () => {
-  fc.assert(
+it("C9 by default, a daily time occurs once for each local day, when the clock first reaches it", async () => {
+  await fc.assert(
     fc.property(clockChange, distance, dailyForm, ({ timeZone, change }, by, form) => {
       const local = wallClock(change - 1, timeZone).local + 1 + by;
       const time = new Date(local * MINUTE);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { formatValues } from "../src/format/format.ts";
 import {
@@ -24,9 +24,9 @@ const quartz = (text: string): CronSchedule => parseSchedule(text, { dialect: "q
 const timesOfDay = combine(SIXTY, SIXTY, HOURS, ["* * ?"]).map(quartz);
 
 describe("C13 descriptions are exact", () => {
-  it("different fields have different sentences", () => {
+  it("different fields have different sentences", async () => {
     const record = meaningsBySentence();
-    fc.assert(
+    await fc.assert(
       fc.property(cronCase(), ({ text, ...fields }) => {
         const sentence = describeCron(parseCron(text));
         record(sentence, JSON.stringify(fields));
@@ -36,8 +36,8 @@ describe("C13 descriptions are exact", () => {
     );
   });
 
-  it("the same values have the same sentence, however they are written or parsed", () => {
-    fc.assert(
+  it("the same values have the same sentence, however they are written or parsed", async () => {
+    await fc.assert(
       fc.property(cronCase(), ({ text, minute, hour, dayOfMonth, month, dayOfWeek }) => {
         const fields = [minute, hour, dayOfMonth, month, dayOfWeek];
         const listed = parseSchedule(fields.map(formatValues).join(" "));

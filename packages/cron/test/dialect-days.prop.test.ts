@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import {
   CRON_DIALECTS,
@@ -111,26 +111,29 @@ function textOf(dialect: CronDialect, date: string, weekday: string): string {
   return `${dialect === "spring" ? "0 " : ""}0 0 ${date} * ${weekday}`;
 }
 
-it.each(CRON_DIALECTS)("%s selects the days that its two day fields define (C14)", (dialect) => {
-  const property = fc.property(itemsOf(dialect), ([date, weekday]) => {
-    const result = safeParseSchedule(textOf(dialect, date.text, weekday.text), { dialect });
-    if (!result.ok) {
-      expect(result.diagnostics).toMatchObject([{ code: "crontab.no-equal" }]);
-      expect(`${dialect} ${date.text} ${weekday.text}`).toMatch(/^spring (?!\* )\S+ .*[L#]/);
-      return;
-    }
-    const isStar = ({ text }: Item) => (dialect === "vixie" ? text[0] === "*" : text === "*");
-    const isEither = dialect !== "spring" && !isStar(date) && !isStar(weekday);
-    const expected = DAYS.filter((day) =>
-      isEither
-        ? date.selects(day) || weekday.selects(day)
-        : date.selects(day) && weekday.selects(day),
-    ).map(({ at }) => at);
-    const window = { after: START - 1, through: END - 1 };
-    expect(occurrencesBetween(result.value, window, { limit: Infinity })).toEqual(expected);
-    const last = expected.at(-1);
-    if (last !== undefined) expect(previousOccurrence(result.value, END)).toBe(last);
-    expect(result.warnings.some(({ code }) => code === "crontab.either-day")).toBe(isEither);
-  });
-  fc.assert(property);
-});
+it.each(CRON_DIALECTS)(
+  "%s selects the days that its two day fields define (C14)",
+  async (dialect) => {
+    const property = fc.property(itemsOf(dialect), ([date, weekday]) => {
+      const result = safeParseSchedule(textOf(dialect, date.text, weekday.text), { dialect });
+      if (!result.ok) {
+        expect(result.diagnostics).toMatchObject([{ code: "crontab.no-equal" }]);
+        expect(`${dialect} ${date.text} ${weekday.text}`).toMatch(/^spring (?!\* )\S+ .*[L#]/);
+        return;
+      }
+      const isStar = ({ text }: Item) => (dialect === "vixie" ? text[0] === "*" : text === "*");
+      const isEither = dialect !== "spring" && !isStar(date) && !isStar(weekday);
+      const expected = DAYS.filter((day) =>
+        isEither
+          ? date.selects(day) || weekday.selects(day)
+          : date.selects(day) && weekday.selects(day),
+      ).map(({ at }) => at);
+      const window = { after: START - 1, through: END - 1 };
+      expect(occurrencesBetween(result.value, window, { limit: Infinity })).toEqual(expected);
+      const last = expected.at(-1);
+      if (last !== undefined) expect(previousOccurrence(result.value, END)).toBe(last);
+      expect(result.warnings.some(({ code }) => code === "crontab.either-day")).toBe(isEither);
+    });
+    await fc.assert(property);
+  },
+);

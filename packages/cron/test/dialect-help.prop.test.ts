@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { admitSchedule, CRON_DIALECTS, type CronDialect, type Diagnostic } from "../src/index.ts";
 
@@ -32,14 +32,14 @@ const mistake = fc.integer({ min: 0, max: 3 }).chain((index) => {
 });
 
 describe.each(CRON_DIALECTS)("the dialect %s", (dialect) => {
-  it("gives the strict parser's help for the same mistake", () => {
+  it("gives the strict parser's help for the same mistake", async () => {
     const property = fc.property(mistake, (fields) => {
       const [strict, text] = [errorOf(write(undefined, fields)), write(dialect, fields)];
       const error = errorOf(text, dialect);
       expect(error.help).toBe(strict.help);
       expect(marked(text, error)).toContain(marked(write(undefined, fields), strict));
     });
-    fc.assert(property);
+    await fc.assert(property);
   });
 
   it.each([
@@ -52,12 +52,12 @@ describe.each(CRON_DIALECTS)("the dialect %s", (dialect) => {
     expect(admitSchedule(write(dialect, fields.with(index, short)), { dialect }).ok).toBe(true);
   });
 
-  it("never speaks of converting", () => {
+  it("never speaks of converting", async () => {
     const item = fc.constantFrom(..."L 32W L-31 1,L 1#6 2,3#1 H ~ ? W 5/5 3-1 @daily".split(" "));
     const property = fc.property(fc.integer({ min: 0, max: 4 }), item, (index, text) => {
       const result = admitSchedule(write(dialect, VALID.with(index, text)), { dialect });
       expect(JSON.stringify(result.ok ? result.warnings : result)).not.toMatch(/convert/);
     });
-    fc.assert(property);
+    await fc.assert(property);
   });
 });

@@ -1,5 +1,5 @@
 import { CronExpressionParser } from "cron-parser";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { dialectStarts } from "../src/crontab.ts";
 import { admitSchedule, CRON_DIALECTS, timetable } from "../src/index.ts";
@@ -66,9 +66,9 @@ const instantsOf = (found: readonly { getTime(): number }[]) => found.map((at) =
 describe("the dialect cron-parser agrees with cron-parser 5 (C14)", () => {
   const dialect = "cron-parser";
 
-  it("on the next and the previous occurrences of every text that it accepts", () => {
+  it("on the next and the previous occurrences of every text that it accepts", async () => {
     const zone = fc.constantFrom("UTC", "UTC", "UTC", "Asia/Kolkata");
-    fc.assert(
+    await fc.assert(
       fc.property(text, instant, zone, (schedule, after, timezone) => {
         const expected = instantsOf(real(schedule, after, timezone).take(5));
         // It gives up on a rare date after 10,000 steps.
@@ -84,7 +84,7 @@ describe("the dialect cron-parser agrees with cron-parser 5 (C14)", () => {
     );
   });
 
-  it("when clocks go back, and when they go forward for times on the hour", () => {
+  it("when clocks go back, and when they go forward for times on the hour", async () => {
     const minute = fc.constantFrom("0", "30", "*/20", "5,55");
     const change = fc.constantFrom(
       ["Europe/Belgrade", "2026-10-25T01:00Z", "back"] as const,
@@ -92,7 +92,7 @@ describe("the dialect cron-parser agrees with cron-parser 5 (C14)", () => {
       ["Europe/Belgrade", "2026-03-29T01:00Z", "forward"] as const,
       ["America/New_York", "2025-03-09T07:00Z", "forward"] as const,
     );
-    fc.assert(
+    await fc.assert(
       fc.property(minute, field(0, 23), change, (minutes, hours, [timezone, at, direction]) => {
         const schedule = `${direction === "back" ? minutes : 0} ${hours} * * *`;
         const after = Date.parse(at) - 4 * HOUR;
@@ -104,9 +104,9 @@ describe("the dialect cron-parser agrees with cron-parser 5 (C14)", () => {
 });
 
 describe("a schedule with a dialect", () => {
-  it.each(["vixie", "kubernetes"] as const)("occurs when %s starts it (C14)", (dialect) => {
+  it.each(["vixie", "kubernetes"] as const)("occurs when %s starts it (C14)", async (dialect) => {
     const after = fc.constantFrom("2026-03-28T22:00Z", "2026-10-24T22:00Z").map(Date.parse);
-    fc.assert(
+    await fc.assert(
       fc.property(dialectCase(dialect), after, ({ text: schedule }, after) => {
         fc.pre(admitSchedule(schedule, { dialect }).ok);
         const timeZone = "Europe/Belgrade";
@@ -119,7 +119,7 @@ describe("a schedule with a dialect", () => {
     );
   });
 
-  it("is either refused with one error, or has an occurrence", () => {
+  it("is either refused with one error, or has an occurrence", async () => {
     const word = fc.string({
       unit: fc.constantFrom(..."*?0125,-/#LW"),
       minLength: 1,
@@ -130,7 +130,7 @@ describe("a schedule with a dialect", () => {
       maxLength: 7,
     });
     const dialects = fc.constantFrom(...CRON_DIALECTS);
-    fc.assert(
+    await fc.assert(
       fc.property(words, dialects, (parts, dialect) => {
         const schedule = parts.join(" ");
         const result = admitSchedule(schedule, { dialect });

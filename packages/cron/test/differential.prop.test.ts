@@ -1,7 +1,7 @@
 import { CronExpressionParser } from "cron-parser";
 import { Cron as Croner } from "croner";
 import { formatInTimeZone, fromZonedTime } from "date-fns-tz";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { localTime, nextOccurrence, parseCron } from "../src/index.ts";
 import { cronCase, timeZoneName } from "../src/testing.ts";
@@ -39,9 +39,11 @@ function isQuiet(from: number, through: number, timeZone: string): boolean {
 }
 
 /** Ours and theirs, for random cases whose result lies within a month and near no change. */
-function compare(theirs: (text: string, after: number, timeZone: string) => number | undefined) {
+async function compare(
+  theirs: (text: string, after: number, timeZone: string) => number | undefined,
+) {
   let compared = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(shared, timeZoneName(), instants, (text, timeZone, after) => {
       const horizonMinutes = 31 * 1440;
       const ours = nextOccurrence(parseCron(text), after, { timeZone, horizonMinutes });
@@ -60,14 +62,14 @@ function compare(theirs: (text: string, after: number, timeZone: string) => numb
 }
 
 describe("beside other libraries, where the rules are the same", () => {
-  it("croner finds the same next occurrence", () => {
-    compare((text, after, timezone) =>
+  it("croner finds the same next occurrence", async () => {
+    await compare((text, after, timezone) =>
       new Croner(text, { timezone, paused: true }).nextRun(new Date(after))?.getTime(),
     );
   });
 
-  it("cron-parser finds the same next occurrence", () => {
-    compare((text, after, tz) =>
+  it("cron-parser finds the same next occurrence", async () => {
+    await compare((text, after, tz) =>
       CronExpressionParser.parse(text, { tz, currentDate: new Date(after) })
         .next()
         .toDate()
@@ -75,8 +77,8 @@ describe("beside other libraries, where the rules are the same", () => {
     );
   });
 
-  it("date-fns-tz shows the same offset, and reads the wall time back to the same instant", () => {
-    fc.assert(
+  it("date-fns-tz shows the same offset, and reads the wall time back to the same instant", async () => {
+    await fc.assert(
       fc.property(timeZoneName(), instants, (timeZone, instant) => {
         const minute = Math.floor(instant / MINUTE) * MINUTE;
         const shown = localTime(minute, { timeZone });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   formatCron,
@@ -35,8 +35,8 @@ const anyCron = fc.oneof(frequent, cronExpression());
 const dst = fc.constantFrom("Literal" as const, "Once" as const);
 
 describe("C11 laws", () => {
-  it("(a) with Literal, next equals the minute-stepping reference, for any horizon (C5)", () => {
-    fc.assert(
+  it("(a) with Literal, next equals the minute-stepping reference, for any horizon (C5)", async () => {
+    await fc.assert(
       fc.property(
         anyCron,
         zonedInstant,
@@ -50,8 +50,8 @@ describe("C11 laws", () => {
     );
   });
 
-  it("(b) (c) (d) next is after `after`, matches, and nothing between does", () => {
-    fc.assert(
+  it("(b) (c) (d) next is after `after`, matches, and nothing between does", async () => {
+    await fc.assert(
       fc.property(
         anyCron,
         zonedInstant,
@@ -73,8 +73,8 @@ describe("C11 laws", () => {
     );
   });
 
-  it("(e) from anywhere before it, next stays the same", () => {
-    fc.assert(
+  it("(e) from anywhere before it, next stays the same", async () => {
+    await fc.assert(
       fc.property(
         anyCron,
         zonedInstant,
@@ -91,9 +91,9 @@ describe("C11 laws", () => {
     );
   });
 
-  it("(f) between of a whole is between of its halves, up to the limit (C6)", () => {
+  it("(f) between of a whole is between of its halves, up to the limit (C6)", async () => {
     const spans = fc.tuple(fc.nat(5000), fc.nat(5000));
-    fc.assert(
+    await fc.assert(
       fc.property(
         anyCron,
         zonedInstant,
@@ -114,8 +114,8 @@ describe("C11 laws", () => {
     );
   });
 
-  it("(g) formatting keeps the fields, and formatting twice changes nothing", () => {
-    fc.assert(
+  it("(g) formatting keeps the fields, and formatting twice changes nothing", async () => {
+    await fc.assert(
       fc.property(cronCase(), ({ text }) => {
         const cron = parseCron(text);
         const again = parseCron(formatCron(cron));
@@ -127,10 +127,10 @@ describe("C11 laws", () => {
     );
   });
 
-  it("(h) every minute, occurrences are 60 s apart across changes of offset", () => {
+  it("(h) every minute, occurrences are 60 s apart across changes of offset", async () => {
     const everyMinute = parseCron("* * * * *");
     const years = fc.integer({ min: 1970, max: 2060 });
-    fc.assert(
+    await fc.assert(
       fc.property(timeZoneName(), years, (timeZone, year) => {
         for (const at of transitionsOf(timeZone, year)) {
           const after = at - 5 * MINUTE;
@@ -145,12 +145,12 @@ describe("C11 laws", () => {
     );
   });
 
-  it("(i) a foreign character anywhere inside makes it an error (C2)", () => {
+  it("(i) a foreign character anywhere inside makes it an error (C2)", async () => {
     const foreign = fc.oneof(
       fc.constantFrom("\n", "\r", "\u00a0", "٣", "５", "–", "?", "#", "@", "L", "x", "+", ".", "%"),
       fc.string({ minLength: 1, maxLength: 1, unit: "grapheme" }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(cronCase(), foreign, fc.nat(), ({ text }, character, seed) => {
         fc.pre(!/^[\d*,/\- \t]$/.test(character));
         const at = 1 + (seed % (text.length - 1));
@@ -160,8 +160,8 @@ describe("C11 laws", () => {
     );
   });
 
-  it("(j) previous of just after next is next (C10)", () => {
-    fc.assert(
+  it("(j) previous of just after next is next (C10)", async () => {
+    await fc.assert(
       fc.property(anyCron, zonedInstant, dst, (cron, at, rule) => {
         const options = { timeZone: at.timeZone, dst: rule };
         const next = nextOccurrence(cron, at.instant, options);
@@ -174,8 +174,8 @@ describe("C11 laws", () => {
     );
   });
 
-  it("matches agrees with the five fields on the wall clock (C3, C4)", () => {
-    fc.assert(
+  it("matches agrees with the five fields on the wall clock (C3, C4)", async () => {
+    await fc.assert(
       fc.property(anyCron, zonedInstant, (cron, { timeZone, instant }) => {
         const minute = Math.floor(instant / MINUTE);
         expect(matchesCron(cron, instant, { timeZone })).toBe(
@@ -185,8 +185,8 @@ describe("C11 laws", () => {
     );
   });
 
-  it("parsing gives the values that the text means (C2)", () => {
-    fc.assert(
+  it("parsing gives the values that the text means (C2)", async () => {
+    await fc.assert(
       fc.property(cronCase(), ({ text, ...fields }) => {
         expect({ ...parseCron(text) }).toEqual({ source: text, ...fields });
       }),
@@ -200,8 +200,8 @@ describe("C9 Once", () => {
     parseCron(`${cron.source.split(" ").slice(0, 2).join(" ")} * * *`),
   );
 
-  it("the occurrences are those of C9 read word for word", () => {
-    fc.assert(
+  it("the occurrences are those of C9 read word for word", async () => {
+    await fc.assert(
       fc.property(fc.oneof(often, fixed), zonedInstant, (cron, { timeZone, instant }) => {
         const from = Math.floor(instant / MINUTE);
         const through = from + 1440;
@@ -229,9 +229,9 @@ describe("C9 Once", () => {
     );
   }, 60_000);
 
-  it("with a star in minute or hour it is Literal", () => {
+  it("with a star in minute or hour it is Literal", async () => {
     const starred = cronCase().filter(({ text }) => /^\S*\*|^\S+ \S*\*/.test(text));
-    fc.assert(
+    await fc.assert(
       fc.property(starred, zonedInstant, ({ text }, { timeZone, instant }) => {
         const cron = parseCron(text);
         const once = nextOccurrence(cron, instant, { timeZone, dst: "Once" });
@@ -242,7 +242,7 @@ describe("C9 Once", () => {
 });
 
 describe("C12", () => {
-  it("is satisfiable exactly if a date of the next 40 years matches", () => {
+  it("is satisfiable exactly if a date of the next 40 years matches", async () => {
     const awkward = fc
       .tuple(
         fc.constantFrom("28", "29", "30", "31", "30,31", "*"),
@@ -250,7 +250,7 @@ describe("C12", () => {
         fc.constantFrom("*", "1", "0,6"),
       )
       .map((fields) => parseCron(`0 0 ${fields.join(" ")}`));
-    fc.assert(
+    await fc.assert(
       fc.property(awkward, fc.integer({ min: 0, max: 4e12 }), (cron, after) => {
         const horizonMinutes = 41 * 366 * 1440;
         expect(isSatisfiable(cron)).toBe(

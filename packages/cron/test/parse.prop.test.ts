@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { parseCron, safeParseCron } from "../src/index.ts";
 import { cronText } from "../src/testing.ts";
@@ -67,8 +67,8 @@ const anyText = fc.oneof(
 );
 
 describe("C2 over any text", () => {
-  it("a string is accepted exactly if the grammar has it", () => {
-    fc.assert(
+  it("a string is accepted exactly if the grammar has it", async () => {
+    await fc.assert(
       fc.property(anyText, (text) => {
         expect([text, safeParseCron(text).ok]).toEqual([text, isInGrammar(text)]);
       }),
@@ -76,8 +76,8 @@ describe("C2 over any text", () => {
     );
   });
 
-  it("a refusal has one diagnostic, whose span lies within the text, and help", () => {
-    fc.assert(
+  it("a refusal has one diagnostic, whose span lies within the text, and help", async () => {
+    await fc.assert(
       fc.property(anyText, (text) => {
         const result = safeParseCron(text);
         if (result.ok) return;

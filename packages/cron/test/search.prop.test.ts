@@ -1,5 +1,5 @@
 import { deepStrictEqual, strictEqual, throws } from "node:assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, it } from "vitest";
 import {
   isSatisfiable,
@@ -30,8 +30,8 @@ describe("the bound of a search (C5, C10)", () => {
     minute: fc.nat(59),
   });
 
-  it("is 366 days by default, to the millisecond, and absent with a dialect", () => {
-    fc.assert(
+  it("is 366 days by default, to the millisecond, and absent with a dialect", async () => {
+    await fc.assert(
       fc.property(leapDay, ({ year, hour, minute }) => {
         const text = `${minute} ${hour} 29 2 *`;
         const [cron, withDialect] = [parseCron(text), parseSchedule(text, { dialect: "vixie" })];
@@ -49,7 +49,7 @@ describe("the bound of a search (C5, C10)", () => {
     );
   });
 
-  it("reaches a dialect's only year from centuries away, and nothing after that year", () => {
+  it("reaches a dialect's only year from centuries away, and nothing after that year", async () => {
     const years = fc.integer({ min: 1970, max: 2199 });
     const timeZone = fc.constantFrom("Etc/GMT-14", "Etc/GMT+12");
     const law = fc.property(
@@ -66,13 +66,13 @@ describe("the bound of a search (C5, C10)", () => {
         for (const { search } of SEARCHES) strictEqual(search(schedule, at, options), undefined);
       },
     );
-    fc.assert(law, { numRuns: 20 });
+    await fc.assert(law, { numRuns: 20 });
   });
 
-  it("is the range of a Date at most", () => {
+  it("is the range of a Date at most", async () => {
     const everyMinute = parseCron("* * * * *");
     const everySecond = parseSchedule("* * * * * *", { dialect: "spring" });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(everyMinute, everySecond), fc.nat(999), (cron, gap) => {
         for (const { search, direction } of SEARCHES) {
           const end = direction * LAST_INSTANT;
@@ -84,14 +84,14 @@ describe("the bound of a search (C5, C10)", () => {
     );
   });
 
-  it("is refused unless it is a whole number from 0, or Infinity", () => {
+  it("is refused unless it is a whole number from 0, or Infinity", async () => {
     const cron = parseCron("* * * * *");
     const invalid = fc.oneof(
       fc.integer({ max: -1 }),
       fc.nat().map((whole) => whole + 0.5),
       fc.constantFrom(-1, Number.NaN, -Infinity),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(invalid, (horizonMinutes) => {
         for (const { search } of SEARCHES) {
           throws(() => search(cron, 0, { horizonMinutes }), RangeError);
@@ -105,9 +105,9 @@ describe("the bound of a search (C5, C10)", () => {
 describe("the bound of a list (C6, C10)", () => {
   const cron = parseCron("* * * * *");
 
-  it("is a positive limit; any other limit is 100 for a list and none for an iterator", () => {
+  it("is a positive limit; any other limit is 100 for a list and none for an iterator", async () => {
     const limits = fc.oneof(fc.constantFrom(undefined, -1, 0, 1, Infinity), fc.nat(130));
-    fc.assert(
+    await fc.assert(
       fc.property(limits, fc.integer({ min: 95, max: 130 }), (limit, minutes) => {
         const all = Array.from({ length: minutes }, (_, index) => new Date((index + 1) * MINUTE));
         const window = { after: new Date(0), through: new Date(minutes * MINUTE) };
@@ -120,10 +120,10 @@ describe("the bound of a list (C6, C10)", () => {
     );
   });
 
-  it("is never ignored: a misplaced option or a value of the wrong type is refused", () => {
+  it("is never ignored: a misplaced option or a value of the wrong type is refused", async () => {
     const option = fc.constantFrom<object>({ limit: 5 }, { dst: "Once" }, { timeZone: "UTC" });
     const invalidLimit = fc.constantFrom<unknown>(Number.NaN, "5");
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(), option, invalidLimit, (after, options, limit) => {
         const window = { after, through: after + MINUTE };
         for (const list of [occurrencesBetween, occurrences]) {
@@ -162,7 +162,7 @@ describe("a search through the calendar (C3, C12)", () => {
   );
   const days = fc.oneof(fc.constantFrom(0, 30, 31, 58, 59, 60, 364), fc.nat(365));
 
-  it("finds the nearest date that matches, as stepping through the days does", () => {
+  it("finds the nearest date that matches, as stepping through the days does", async () => {
     const law = fc.property(dates, years, days, (fields, year, day) => {
       const written = [fields.days, fields.months, fields.weekdays].map((one) => one ?? "*");
       const cron = parseCron(`0 0 ${written.join(" ")}`);
@@ -185,10 +185,10 @@ describe("a search through the calendar (C3, C12)", () => {
         if (direction > 0) deepStrictEqual(listed, expected === undefined ? [] : [expected]);
       }
     });
-    fc.assert(law, { numRuns: 300 });
+    await fc.assert(law, { numRuns: 300 });
   });
 
-  it("finds a dialect's date in exactly those of its years that have it", () => {
+  it("finds a dialect's date in exactly those of its years that have it", async () => {
     const written = fc.option(fc.subarray([2027, 2028, 2030, 2100], { minLength: 1 }));
     const dayOfMonth = fc.constantFrom(1, 29, 30, 31);
     const monthLists = fc.subarray([2, 4, 12], { minLength: 1, maxLength: 2 });
@@ -204,7 +204,7 @@ describe("a search through the calendar (C3, C12)", () => {
       deepStrictEqual(occurrencesBetween(schedule, { after, through }), expected);
       strictEqual(previousOccurrence(schedule, through), expected.at(-1));
     });
-    fc.assert(law, { numRuns: 50 });
+    await fc.assert(law, { numRuns: 50 });
   });
 });
 
@@ -212,8 +212,8 @@ describe("a search across generated clock changes (C8 to C11)", () => {
   const check = (law: (example: ClockChangeCase) => void) =>
     fc.assert(fc.property(clockChangeCase, law), { numRuns: 200 });
 
-  it("lists exactly the occurrences of the definition", () => {
-    check(({ cron, options, window, expected, probes, unitMs }) => {
+  it("lists exactly the occurrences of the definition", async () => {
+    await check(({ cron, options, window, expected, probes, unitMs }) => {
       const unlimited = { ...options, limit: Infinity };
       deepStrictEqual(occurrencesBetween(cron, window, unlimited), expected);
       deepStrictEqual([...occurrences(cron, window, options)], expected);
@@ -226,8 +226,8 @@ describe("a search across generated clock changes (C8 to C11)", () => {
 
   it.each(SEARCHES)(
     "$search.name finds the nearest one exactly if the horizon reaches it",
-    ({ search, direction }) => {
-      check(({ cron, options, window, expected, probes }) => {
+    async ({ search, direction }) => {
+      await check(({ cron, options, window, expected, probes }) => {
         const ordered = direction > 0 ? expected : expected.toReversed();
         const end = direction > 0 ? window.through : window.after + 1;
         for (const from of probes) {

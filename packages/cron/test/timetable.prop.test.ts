@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   checkTiming,
@@ -92,7 +92,7 @@ describe.each([
     endAt: bound(steps.slice(190)),
   });
 
-  it("every search agrees with stepping", { timeout: 60_000 }, () => {
+  it("every search agrees with stepping", { timeout: 60_000 }, async () => {
     const law = fc.property(recurrence, restrictions, fc.constantFrom(...steps), (a, b, cut) => {
       const cycle = "cycle" in a && b.startAt !== undefined ? a.cycle : {};
       const timing = { ...a, ...b, ...cycle, timezone };
@@ -110,7 +110,7 @@ describe.each([
         .flatMap((one) => one.between(after, through, 999));
       expect(found.sort()).toEqual(removed);
     });
-    fc.assert(law);
+    await fc.assert(law);
   });
 });
 

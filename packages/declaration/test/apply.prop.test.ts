@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { contentHash } from "../src/host/content-hash.ts";
 import {
@@ -32,8 +32,8 @@ const recorded = ({ resources }: AppliedState): readonly string[] =>
   resources.map(({ module, key, hash }) => `${module} ${key} ${hash}`);
 
 describe("laws of planApply", () => {
-  it("a declaration that is applied has nothing to do", () => {
-    fc.assert(
+  it("a declaration that is applied has nothing to do", async () => {
+    await fc.assert(
       fc.property(declarations(), (declaration) => {
         const { steps } = planApply(declaration, emptyAppliedState());
         const applied = apply(emptyAppliedState(), steps);
@@ -42,8 +42,8 @@ describe("laws of planApply", () => {
     );
   });
 
-  it("from any state, taking the steps reaches what is declared, and nothing else stays", () => {
-    fc.assert(
+  it("from any state, taking the steps reaches what is declared, and nothing else stays", async () => {
+    await fc.assert(
       fc.property(declarations(), appliedStates(), (declaration, before) => {
         const after = apply(before, planApply(declaration, before).steps);
         expect([...recorded(after)].sort()).toEqual([...declared(declaration)].sort());
@@ -52,8 +52,8 @@ describe("laws of planApply", () => {
     );
   });
 
-  it("from one declaration to another and back, what is in both and equal is kept", () => {
-    fc.assert(
+  it("from one declaration to another and back, what is in both and equal is kept", async () => {
+    await fc.assert(
       fc.property(declarations(), declarations(), (one, other) => {
         const applied = apply(emptyAppliedState(), planApply(one, emptyAppliedState()).steps);
         const { steps } = planApply(other, applied);
@@ -67,8 +67,8 @@ describe("laws of planApply", () => {
     );
   });
 
-  it("stopping after any step and planning again ends in the same state", () => {
-    fc.assert(
+  it("stopping after any step and planning again ends in the same state", async () => {
+    await fc.assert(
       fc.property(declarations(), appliedStates(), fc.nat(), (declaration, before, stop) => {
         const { steps } = planApply(declaration, before);
         const half = apply(before, steps.slice(0, steps.length === 0 ? 0 : stop % steps.length));
@@ -81,8 +81,8 @@ describe("laws of planApply", () => {
     );
   });
 
-  it("declared steps come in the declared order, after all removals; data is never removed", () => {
-    fc.assert(
+  it("declared steps come in the declared order, after all removals; data is never removed", async () => {
+    await fc.assert(
       fc.property(declarations(), appliedStates(), (declaration, before) => {
         const { steps } = planApply(declaration, before);
         const removals = steps.filter((step) => step.action === "remove");
@@ -98,8 +98,8 @@ describe("laws of planApply", () => {
     );
   });
 
-  it("plans, declarations and states are plain JSON", () => {
-    fc.assert(
+  it("plans, declarations and states are plain JSON", async () => {
+    await fc.assert(
       fc.property(declarations(), appliedStates(), (declaration, before) => {
         const plan = planApply(declaration, before);
         for (const data of [declaration, before, plan]) {
@@ -114,8 +114,8 @@ describe("laws of planApply", () => {
 });
 
 describe("laws of checkBound", () => {
-  it("whatever the renderer makes of a valid module is allowed (R3, R7)", () => {
-    fc.assert(
+  it("whatever the renderer makes of a valid module is allowed (R3, R7)", async () => {
+    await fc.assert(
       fc.property(fc.array(moduleManifests(), { maxLength: 1 }), (modules) => {
         const declaration = renderDeclaration(modules, { node: "ams-1", generation: 1 });
         const bound = { ...BOUND, registries: undefined, maximum: WIDE };
@@ -124,7 +124,7 @@ describe("laws of checkBound", () => {
     );
   });
 
-  it("a schedule neither gains nor loses a container anything (R2, R7)", () => {
+  it("a schedule neither gains nor loses a container anything (R2, R7)", async () => {
     const powers = fc.constantFrom<object>(
       {},
       { privileged: true },
@@ -134,7 +134,7 @@ describe("laws of checkBound", () => {
       { environment: { "A B": "x" } },
       { zzz: 1 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         moduleManifests(fc.constant("kometa")),
         powers,

@@ -1,6 +1,6 @@
 import { createSchedule } from "@mesh/concurrency";
 import { createJob } from "@mesh/jobs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   compareManifests,
@@ -45,8 +45,8 @@ describe("compareManifests: what means the same is no change", () => {
     expect(compareManifests(before, after).before).toEqual(after);
   });
 
-  it("what the packages fill in is what is left out here", () => {
-    fc.assert(
+  it("what the packages fill in is what is left out here", async () => {
+    await fc.assert(
       fc.property(fc.oneof(jobManifests(), cronJobManifests()), (manifest) => {
         const stored = asStored(manifest);
         expect(changesOf(stored, manifest)).toEqual([]);
@@ -97,9 +97,9 @@ describe("compareManifests: each change with its place, old and new", () => {
     ]);
   });
 
-  it("no change of a module leaves a host nothing to do", () => {
+  it("no change of a module leaves a host nothing to do", async () => {
     const module = moduleManifests(fc.constant("kone"));
-    fc.assert(
+    await fc.assert(
       fc.property(module, module, fc.boolean(), (before, other, isSame) => {
         const after = isSame ? { ...other, resources: before.resources } : other;
         const declare = (one: ModuleManifest) =>
@@ -115,9 +115,9 @@ describe("compareManifests: each change with its place, old and new", () => {
     );
   });
 
-  it("the old manifest in the words of the new one means what it meant", () => {
+  it("the old manifest in the words of the new one means what it meant", async () => {
     const same = (one: Manifest, other: Manifest) => one.kind === other.kind;
-    fc.assert(
+    await fc.assert(
       fc.property(manifests(), manifests(), (before, other) => {
         fc.pre(same(before, other));
         const after = { ...other, ...nameOf(before) } as Manifest;

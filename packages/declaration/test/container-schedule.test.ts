@@ -1,5 +1,5 @@
 import { createSchedule } from "@mesh/concurrency";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { scheduleFromContainer } from "../src/index.ts";
 
@@ -17,12 +17,12 @@ describe("the schedule of a scheduled container", () => {
     expect(scheduleFromContainer({ name: "kometa-web" })).toBeUndefined();
   });
 
-  it("has a name that a schedule can have, and one of its own for each container (D10)", () => {
+  it("has a name that a schedule can have, and one of its own for each container (D10)", async () => {
     expect(nameOf("a".repeat(40))).toBe("a".repeat(40));
     // Fixed for ever: an installed schedule keeps its name, and a host finds it again by that.
     expect(nameOf("a".repeat(41))).toBe(`${"a".repeat(29)}-c0f8bd4dbc`);
     const label = fc.stringMatching(/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/);
-    fc.assert(
+    await fc.assert(
       fc.property(label, label, (one, other) => {
         const spec = { name: nameOf(one), schedule: "0 3 * * *" };
         expect(createSchedule(spec, { uid: "u", now: 0 }).spec.name).toBe(spec.name);

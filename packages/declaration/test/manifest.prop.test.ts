@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { parse } from "yaml";
 import {
@@ -90,8 +90,8 @@ function changed(
 }
 
 describe("parsing", () => {
-  it("a valid manifest is its own parse, copied (R5)", () => {
-    fc.assert(
+  it("a valid manifest is its own parse, copied (R5)", async () => {
+    await fc.assert(
       fc.property(manifests(), (manifest) => {
         const parsed = safeParseManifest(manifest);
         expect(parsed).toMatchObject({ ok: true });
@@ -104,8 +104,8 @@ describe("parsing", () => {
     );
   });
 
-  it("what is written as YAML is read back as the same manifest (R4)", () => {
-    fc.assert(
+  it("what is written as YAML is read back as the same manifest (R4)", async () => {
+    await fc.assert(
       fc.property(manifests(), (manifest) => {
         const { manifest: read, diagnostics } = parseManifestYaml(formatManifestYaml(manifest));
         expect(read).toEqual(manifest);
@@ -114,14 +114,14 @@ describe("parsing", () => {
     );
   });
 
-  it("several manifests in one text are read in their order (R4)", () => {
+  it("several manifests in one text are read in their order (R4)", async () => {
     const several = fc.uniqueArray(manifests(), {
       minLength: 1,
       maxLength: 4,
       selector: (one) =>
         one.kind === "Module" ? `Module ${one.module}` : `${one.kind} ${one.name}`,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(several, (written) => {
         const text = written.map(formatManifestYaml).join("---\n");
         expect(parseManifestsYaml(text).manifests).toEqual(written);
@@ -130,8 +130,8 @@ describe("parsing", () => {
     );
   });
 
-  it("an unknown key anywhere is refused with its path (R4)", () => {
-    fc.assert(
+  it("an unknown key anywhere is refused with its path (R4)", async () => {
+    await fc.assert(
       fc.property(manifests(), fc.nat(), strangeKeys, fc.jsonValue(), (good, where, key, value) => {
         const paths = maps(good);
         const place = paths[where % paths.length] ?? [];
@@ -145,9 +145,9 @@ describe("parsing", () => {
     );
   });
 
-  it("what the JSON Schema refuses the parser refuses, and good manifests pass both (R6)", () => {
+  it("what the JSON Schema refuses the parser refuses, and good manifests pass both (R6)", async () => {
     const validate = accepts("manifest.json");
-    fc.assert(
+    await fc.assert(
       fc.property(manifests(), fc.array(changes, { maxLength: 2 }), (good, list) => {
         const value = list.reduce(
           (one, change) => changed(one as Manifest, change),
@@ -161,8 +161,8 @@ describe("parsing", () => {
     );
   });
 
-  it("changed manifests are taken whole or refused with a code, a pointer and help (R4)", () => {
-    fc.assert(
+  it("changed manifests are taken whole or refused with a code, a pointer and help (R4)", async () => {
+    await fc.assert(
       fc.property(manifests(), fc.array(changes, { minLength: 1, maxLength: 3 }), (good, list) => {
         const value = list.reduce(
           (one, change) => changed(one as Manifest, change),
@@ -234,8 +234,8 @@ describe("fuzzing YAML text", () => {
     insert: fc.array(fc.constantFrom(...pieces), { maxLength: 3 }).map((parts) => parts.join("")),
   });
 
-  it("never crashes, and drops nothing of what it accepts (R4)", () => {
-    fc.assert(
+  it("never crashes, and drops nothing of what it accepts (R4)", async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom(...texts),
         fc.array(edits, { minLength: 1, maxLength: 4 }),
@@ -261,8 +261,8 @@ describe("fuzzing YAML text", () => {
 });
 
 describe("values", () => {
-  it("a canonical image reference is its own canonical form (R1)", () => {
-    fc.assert(
+  it("a canonical image reference is its own canonical form (R1)", async () => {
+    await fc.assert(
       fc.property(pinnedImages(), (text) => {
         const { canonical, digest } = parseImageReference(text);
         const again = parseImageReference(canonical);
@@ -273,12 +273,12 @@ describe("values", () => {
     );
   });
 
-  it("a canonical quantity has the value of the text it came from (R5)", () => {
+  it("a canonical quantity has the value of the text it came from (R5)", async () => {
     const amount = fc.tuple(
       fc.integer({ min: 1, max: 999_999 }),
       fc.constantFrom("Ki", "Mi", "", "k", "e3"),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(amount, ([number, suffix]) => {
         const { bytes, canonical } = parseQuantity(`${number}${suffix}`, "memory");
         expect(parseQuantity(canonical, "memory")).toEqual({ bytes, canonical });

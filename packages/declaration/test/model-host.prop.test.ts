@@ -1,5 +1,5 @@
 // Carries out plans on a model host, which does only what the guide's table of actions says.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import {
   containerKind,
@@ -104,7 +104,7 @@ const directoriesOf = (declaration: HostDeclaration) =>
     return one.type === "directory" ? [one.path] : [];
   });
 
-it("what is declared survives, and a current plan means that the host is as declared", () => {
+it("what is declared survives, and a current plan means that the host is as declared", async () => {
   // Picking from few versions makes rollbacks frequent.
   const deploys = fc.array(
     fc.record({
@@ -114,7 +114,7 @@ it("what is declared survives, and a current plan means that the host is as decl
     }),
     { minLength: 3, maxLength: 8 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.tuple(versions, versions, versions), deploys, (known, sequence) => {
       const host = createHost();
       let applied = emptyAppliedState();

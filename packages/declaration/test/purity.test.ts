@@ -12,8 +12,8 @@ const LIBRARIES = [
   "@mesh/jobs/internal",
   "@mesh/concurrency",
   "@mesh/concurrency/internal",
-  "@noble/hashes/sha2",
-  "@noble/hashes/utils",
+  "@noble/hashes/sha2.js",
+  "@noble/hashes/utils.js",
   "valibot",
   "yaml",
 ];

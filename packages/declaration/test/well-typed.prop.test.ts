@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import {
   compareManifests,
@@ -38,8 +38,8 @@ const USES: Readonly<Record<string, (manifest: Manifest, original: Manifest) => 
   },
 };
 
-it("a frozen manifest whose absent fields are undefined gives the same results", () => {
-  fc.assert(
+it("a frozen manifest whose absent fields are undefined gives the same results", async () => {
+  await fc.assert(
     fc.property(manifests(), (manifest) => {
       for (const use of Object.values(USES)) {
         expect(use(spelledOut(manifest) as Manifest, manifest)).toEqual(use(manifest, manifest));
@@ -48,10 +48,10 @@ it("a frozen manifest whose absent fields are undefined gives the same results",
   );
 });
 
-it("any string or number in a field is accepted, or refused with the field's name", () => {
+it("any string or number in a field is accepted, or refused with the field's name", async () => {
   const strings = fc.constantFrom("", " ", "A b", "@daily", "-1", "\0", "x".repeat(5000));
   const numbers = fc.constantFrom(-1, 0, 0.5, 2 ** 53, Number.NaN, Infinity);
-  fc.assert(
+  await fc.assert(
     fc.property(manifests(), strings, numbers, (manifest, text, number) => {
       for (const [path, value] of leavesOf(manifest)) {
         const field = path.findLast((key) => !/^\d+$/.test(key)) ?? "";
@@ -76,11 +76,11 @@ it("a module that was written in code is refused with the path of its mistake", 
   );
 });
 
-it("the previous manifest of a comparison is valid, and equivalent to the one given", () => {
+it("the previous manifest of a comparison is valid, and equivalent to the one given", async () => {
   const pairs = [jobManifests(), cronJobManifests(), moduleManifests(fc.constant("web"))].map(
     (one: fc.Arbitrary<Manifest>) => fc.tuple(one, one),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(...pairs), ([before, after]) => {
       const aligned = parseManifest(compareManifests(before, after).before);
       expect(compareManifests(before, aligned).changes).toEqual([]);

@@ -54,7 +54,7 @@ async function compile(statements: readonly string[]): Promise<readonly string[]
 
 it("a client from openapi-typescript can send valid manifests, and no invalid union", async () => {
   const ofManual = manualManifests().map(putManifest);
-  const generated = fc.sample(manifests(), { numRuns: 40, seed: 1 }).map(putManifest);
+  const generated = (await fc.sample(manifests(), { numRuns: 40, seed: 1 })).map(putManifest);
   expect(ofManual.length).toBeGreaterThanOrEqual(14);
   const job = { name: "a", image: "b" };
   const invalid = [

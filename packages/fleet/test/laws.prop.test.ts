@@ -1,7 +1,7 @@
 import { baseOf, parseScheduleState } from "@mesh/concurrency";
 import type { CronJobManifest } from "@mesh/declaration";
 import { isTerminalJob, isTerminalTask } from "@mesh/jobs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { jobIdOf } from "../src/model/job-ids.ts";
 import { jobView } from "../src/model/job-views.ts";
@@ -216,17 +216,14 @@ describe("whatever happens, in whatever order (S2, D11, J10)", () => {
     "under %s every occurrence is decided once, and what is stored agrees",
     async (policy) => {
       await fc.assert(
-        fc.asyncProperty(
-          fc.array(happening, { minLength: 5, maxLength: 25 }),
-          async (happenings) => {
-            const world = await start(policy);
-            for (const happens of happenings) {
-              await apply(world, happens);
-              await checkLaws(world);
-            }
-            await world.bench.stop();
-          },
-        ),
+        fc.property(fc.array(happening, { minLength: 5, maxLength: 25 }), async (happenings) => {
+          const world = await start(policy);
+          for (const happens of happenings) {
+            await apply(world, happens);
+            await checkLaws(world);
+          }
+          await world.bench.stop();
+        }),
         { numRuns },
       );
     },

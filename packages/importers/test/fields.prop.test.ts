@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { type Entry, importCompose, importCrontab, importKubernetes } from "../src/index.ts";
 import { composeFile, cronJob, manifestsOf } from "./sources.ts";
@@ -240,12 +240,12 @@ const mentions = (entries: readonly Entry[], key: string) =>
     .length;
 
 describe("every field of a source is converted, named, or known not to matter", () => {
-  it.each(PLACES)("in $name", (place) => {
+  it.each(PLACES)("in $name", async (place) => {
     const { convert, converted = {}, refused = {}, noted = {}, irrelevant = {}, isOpen } = place;
     const known = fc.subarray(
       Object.entries({ ...converted, ...refused, ...noted, ...irrelevant }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(known, unknownFields, (chosen, unknown) => {
         const source: Fields = { ...Object.fromEntries(chosen), ...unknown };
         const isRefused = (key: string) => key in refused || (key in unknown && !isOpen);

@@ -1,5 +1,5 @@
 import type { CronJobManifest } from "@mesh/declaration";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { importCrontab, withStoredNames } from "../src/index.ts";
 import { manifestsOf } from "./sources.ts";
@@ -73,8 +73,8 @@ function createFleet() {
 const shuffled = <T>(items: readonly T[]) =>
   fc.shuffledSubarray([...items], { minLength: items.length });
 
-it("a line has one name in any part and order, and no other line has it", () => {
-  fc.assert(
+it("a line has one name in any part and order, and no other line has it", async () => {
+  await fc.assert(
     fc.property(parts, fc.gen(), (stages, generate) => {
       const all = generate(shuffled<Line>, stages.flat());
       const names = new Map(
@@ -90,13 +90,13 @@ it("a line has one name in any part and order, and no other line has it", () => 
   );
 });
 
-it("imports in parts, and after an edit of a time, neither replace nor duplicate a line", () => {
+it("imports in parts, and after an edit of a time, neither replace nor duplicate a line", async () => {
   const edit = fc.record({
     index: fc.nat(),
     minute: fc.integer({ min: 30, max: 59 }),
     isWhole: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(parts, edit, fc.gen(), (stages, { index, minute, isWhole }, generate) => {
       const fleet = createFleet();
       for (const lines of generate(shuffled<Line[]>, stages))

@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import type { CronJobManifest } from "@mesh/declaration";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { importCrontab } from "../src/index.ts";
 import { manifestsOf } from "./sources.ts";
@@ -58,10 +58,10 @@ const run = (script: string, secrets: object = {}) =>
     encoding: "utf8",
   });
 
-it("a command's passwords become secrets, and its programs get the same arguments", () => {
+it("a command's passwords become secrets, and its programs get the same arguments", async () => {
   const placement = [{ key: "host", operator: "equals", value: "a" }] as const;
   const uses = fc.uniqueArray(use, { minLength: 1, maxLength: 3, selector: (one) => one.password });
-  fc.assert(
+  await fc.assert(
     fc.property(uses, (all) => {
       const line = all.map(({ text }) => text).join("; ");
       const options = { placement, timeZone: "UTC", userColumn: false, cron: "cronie" } as const;

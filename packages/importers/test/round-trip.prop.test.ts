@@ -8,7 +8,7 @@ import {
 } from "@mesh/declaration";
 import { cronJobManifests, jobManifests } from "@mesh/declaration/testing";
 import { toKubernetes } from "@mesh/kubernetes";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { importKubernetes } from "../src/index.ts";
 import { manifestsOf } from "./sources.ts";
@@ -102,7 +102,7 @@ describe("to Kubernetes and back", () => {
     },
   );
 
-  it("keeps the entrypoint, limits, pull policy and disconnect tolerance", () => {
+  it("keeps the entrypoint, limits, pull policy and disconnect tolerance", async () => {
     const limits = fc.constantFrom(
       { cpu: "none" },
       { memory: "1Gi" },
@@ -118,7 +118,7 @@ describe("to Kubernetes and back", () => {
       },
       { requiredKeys: [] },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fields, (own) => {
         const manifest = { kind: "Job", name: "a", image: "example.org/a:latest", ...own } as const;
         expect(importKubernetes(toKubernetes(manifest).objects)).toMatchObject([{ steps: [] }]);
@@ -145,8 +145,8 @@ describe("to Kubernetes and back", () => {
     expect(roundTrip({ ...manifest, command: ["run"] })).toMatchObject([{ entrypoint: ["run"] }]);
   });
 
-  it("is the same manifest, for all that both know", () => {
-    fc.assert(
+  it("is the same manifest, for all that both know", async () => {
+    await fc.assert(
       fc.property(fc.oneof(job, cronJobManifests().map(cronJobKnownToBoth)), (manifest) => {
         // An Ignore rule without a deadline is exported only on request.
         const accept = ["kubernetes.failure-policy"];

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { editDistance, nearestName, renameHelp } from "../src/index.ts";
 
@@ -65,9 +65,9 @@ function slowDistance(a: string, b: string): number {
   return 1 + Math.min(...edits);
 }
 
-it("the distance is the least number of insertions, deletions, replacements and swaps", () => {
+it("the distance is the least number of insertions, deletions, replacements and swaps", async () => {
   const text = fc.stringMatching(/^[abc]{0,5}$/);
-  fc.assert(
+  await fc.assert(
     fc.property(text, text, fc.nat(6), (a, b, most) => {
       expect(editDistance(a, b, most)).toBe(Math.min(slowDistance(a, b), most));
     }),

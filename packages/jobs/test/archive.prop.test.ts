@@ -1,5 +1,5 @@
 import { deepStrictEqual } from "node:assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import {
   archiveTasks,
@@ -27,9 +27,9 @@ function eventFor(state: State, starts: boolean): TransitionEvent {
   return { type: "taskReported", taskId, status: "failed", exitCode: 1, at };
 }
 
-it("a Job with archived tasks goes on as it would with all of them", () => {
+it("a Job with archived tasks goes on as it would with all of them", async () => {
   const steps = fc.array(fc.boolean(), { minLength: 30, maxLength: 60 });
-  fc.assert(
+  await fc.assert(
     fc.property(jobPolicies(), steps, (spec, starts) => {
       let whole: State = create(spec);
       let short = whole;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   activeRun,
@@ -51,12 +51,12 @@ describe("JSON there and back is the same value (J11)", () => {
         activeRun(state, { occurrenceAt: 0 }) ?? {},
       ]),
     ],
-  ])("%s", (_, values) => {
-    fc.assert(fc.property(values, expectPlain));
+  ])("%s", async (_, values) => {
+    await fc.assert(fc.property(values, expectPlain));
   });
 
-  it("Diagnostic and the errors that carry it", () => {
-    fc.assert(
+  it("Diagnostic and the errors that carry it", async () => {
+    await fc.assert(
       fc.property(fc.anything(), (value) => {
         try {
           createJob(value as JobPolicy, context);
@@ -68,8 +68,8 @@ describe("JSON there and back is the same value (J11)", () => {
     );
   });
 
-  it("a copied state works in the original's place", () => {
-    fc.assert(
+  it("a copied state works in the original's place", async () => {
+    await fc.assert(
       fc.property(statesAndEvents, ([state, event]) => {
         const expected = transitionJob(state, event);
         expect(transitionJob(structuredClone(state), structuredClone(event))).toEqual(expected);
@@ -79,16 +79,16 @@ describe("JSON there and back is the same value (J11)", () => {
 });
 
 describe("what is parsed", () => {
-  it("an event is read as it was written (J3)", () => {
-    fc.assert(
+  it("an event is read as it was written (J3)", async () => {
+    await fc.assert(
       fc.property(jobEvents(["t1"]), (event) => {
         expect(parseJobEvent(JSON.parse(JSON.stringify(event)))).toStrictEqual(event);
       }),
     );
   });
 
-  it("anything else is refused with a typed error, never with another", () => {
-    fc.assert(
+  it("anything else is refused with a typed error, never with another", async () => {
+    await fc.assert(
       fc.property(fc.anything(), (value) => {
         expect(() => parseJobEvent(value)).toThrow(
           expect.objectContaining({ name: "TransitionError" }),
@@ -97,8 +97,8 @@ describe("what is parsed", () => {
     );
   });
 
-  it("nothing is both accepted and changed by creation, but for what it fills in (J1)", () => {
-    fc.assert(
+  it("nothing is both accepted and changed by creation, but for what it fills in (J1)", async () => {
+    await fc.assert(
       fc.property(jobSpecs(), (spec) => {
         const { resources, ...kept } = createJob(spec, context).state.job.spec;
         const { resources: given, ...rest } = spec;
@@ -113,8 +113,8 @@ describe("what is parsed", () => {
 describe("a delay (J6)", () => {
   const failures = fc.integer({ min: 1, max: 10_000 });
 
-  it("is a whole number of milliseconds, never negative and never above the longest", () => {
-    fc.assert(
+  it("is a whole number of milliseconds, never negative and never above the longest", async () => {
+    await fc.assert(
       fc.property(backoffs(), failures, fc.string(), (backoff, n, jobId) => {
         const seconds = retryDelaySeconds(backoff, { failures: n, jobId });
         const longest =
@@ -132,8 +132,8 @@ describe("a delay (J6)", () => {
     );
   });
 
-  it("does not shrink with further failures without jitter, unless a list does", () => {
-    fc.assert(
+  it("does not shrink with further failures without jitter, unless a list does", async () => {
+    await fc.assert(
       fc.property(backoffs(), failures, (backoff, n) => {
         const sorted = backoff.kind === "List" && {
           delaysSeconds: backoff.delaysSeconds.toSorted((a, b) => a - b),
@@ -145,8 +145,8 @@ describe("a delay (J6)", () => {
     );
   });
 
-  it("comes before the retry can be assigned, whatever restarts in between", () => {
-    fc.assert(
+  it("comes before the retry can be assigned, whatever restarts in between", async () => {
+    await fc.assert(
       fc.property(backoffs(), fc.string({ minLength: 1 }), (backoff, jobId) => {
         const created = createJob({ name: "a", backoffLimit: 1, backoff }, { ...context, jobId });
         const at = context.now + 60_000;

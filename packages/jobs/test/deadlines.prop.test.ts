@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { createJob } from "../src/index.ts";
 import {
@@ -13,8 +13,8 @@ const createdAt = Date.UTC(2026, 0, 1);
 const seconds = fc.integer({ min: 1, max: 1e6 });
 const delayMs = fc.integer({ min: 1, max: 1e9 });
 
-it("a delayed Job has its whole deadline after its start, and less than a second more", () => {
-  fc.assert(
+it("a delayed Job has its whole deadline after its start, and less than a second more", async () => {
+  await fc.assert(
     fc.property(seconds, delayMs, (requested, delay) => {
       const times = { createdAt, startAt: createdAt + delay };
       const stored = deadlineWithDelay(requested, times);
@@ -27,8 +27,8 @@ it("a delayed Job has its whole deadline after its start, and less than a second
   );
 });
 
-it("a Job that is unblocked after its start time has its whole deadline from then on", () => {
-  fc.assert(
+it("a Job that is unblocked after its start time has its whole deadline from then on", async () => {
+  await fc.assert(
     fc.property(seconds, delayMs, delayMs, (requested, delay, blockedMs) => {
       const times = { createdAt, startAt: createdAt + delay };
       const now = times.startAt + 1000 + blockedMs;

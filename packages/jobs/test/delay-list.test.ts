@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { createJob, type JobPolicy, nextRetry } from "../src/index.ts";
 
@@ -27,9 +27,9 @@ describe("a list of delays (J4, J6)", () => {
     expect(delaysOf({ backoff: list(delays), backoffLimit })).toEqual(expected);
   });
 
-  it("of any length allows exactly backoffLimit retries, and repeats its last delay", () => {
+  it("of any length allows exactly backoffLimit retries, and repeats its last delay", async () => {
     const lists = fc.array(fc.nat(100_000), { minLength: 1, maxLength: 100, size: "max" });
-    fc.assert(
+    await fc.assert(
       fc.property(lists, fc.nat(120), (delays, backoffLimit) => {
         const padded = [...delays, ...Array(backoffLimit).fill(delays.at(-1))];
         const policy = { backoff: list(delays), backoffLimit };

@@ -1,5 +1,5 @@
 import { ok } from "node:assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { createJob, pendingEffects, transitionJob } from "../src/index.ts";
 import { type JobHistory, jobEvents, jobHistories, jobStates } from "../src/testing.ts";
@@ -20,8 +20,8 @@ function play(
 }
 
 describe("for any sequence of events, repeated, late and in any order (J10)", () => {
-  it.each(Object.entries(laws))("%s", (_, holds) => {
-    fc.assert(
+  it.each(Object.entries(laws))("%s", async (_, holds) => {
+    await fc.assert(
       fc.property(jobHistories(), (history) => {
         play(history, (step) => ok(holds(...step)));
       }),
@@ -30,9 +30,9 @@ describe("for any sequence of events, repeated, late and in any order (J10)", ()
 });
 
 describe("the histories of these properties", () => {
-  it("reach every status, retries, ignored failures, deletion and each ignored reason", () => {
+  it("reach every status, retries, ignored failures, deletion and each ignored reason", async () => {
     const seen = new Set<string>();
-    for (const history of fc.sample(jobHistories({ maxEvents: 30 }), 2000)) {
+    for (const history of await fc.sample(jobHistories({ maxEvents: 30 }), { numRuns: 2000 })) {
       play(history, ([, , { state, outcome, reason }]) => {
         seen.add(outcome === "ignored" ? `${reason}` : (state?.job.status ?? "gone"));
         if ((state?.job.attempts ?? 1) > 1) seen.add("retried");
@@ -76,8 +76,8 @@ describe("effects (J11)", () => {
     fc.tuple(fc.constant(state), jobEvents(state.job.taskIds)),
   );
 
-  it("a crash after the commit loses none: the stored state asks for all that are not done", () => {
-    fc.assert(
+  it("a crash after the commit loses none: the stored state asks for all that are not done", async () => {
+    await fc.assert(
       fc.property(statesAndEvents, ([state, event]) => {
         const step = transitionJob(state, event);
         const stored = JSON.parse(JSON.stringify(step.state ?? state));
@@ -88,8 +88,8 @@ describe("effects (J11)", () => {
     );
   });
 
-  it("ids are unique over a whole life where each event has a time of its own", () => {
-    fc.assert(
+  it("ids are unique over a whole life where each event has a time of its own", async () => {
+    await fc.assert(
       fc.property(jobHistories(), ({ spec, context, events }) => {
         const created = createJob(spec, context);
         const ids = created.effects.map(({ id }) => id);

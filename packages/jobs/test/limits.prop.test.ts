@@ -1,5 +1,5 @@
 import { deepStrictEqual, ok, strictEqual, throws } from "node:assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   createJob,
@@ -35,7 +35,7 @@ describe.each([
   { pointer: "/backoffLimit", put: withLimit },
   { pointer: "/failurePolicy/maxIgnored", put: withIgnored },
 ])("$pointer (J1)", ({ pointer, put }) => {
-  it("is kept as it is from 0 to 10 000", () => {
+  it("is kept as it is from 0 to 10 000", async () => {
     const inside = (spec: JobPolicy, count: number) => {
       expect(keptOrRefused(put(spec, count))).toEqual({
         backoffLimit: expect.any(Number),
@@ -43,19 +43,19 @@ describe.each([
       });
     };
     for (const edge of [0, 10_000]) inside({ name: "a" }, edge);
-    fc.assert(fc.property(jobPolicies(), fc.nat(10_000), inside));
+    await fc.assert(fc.property(jobPolicies(), fc.nat(10_000), inside));
   });
 
   it.each([
     ["below 0", -1, fc.integer({ max: -1 }), "limit.range"],
     ["above 10 000", 10_001, fc.integer({ min: 10_001 }), "limit.range"],
     ["a fraction", 0.5, fc.nat(9999).map((whole) => whole + 0.5), "shape.type"],
-  ])("%s is refused, and pointed at", (_, edge, counts, code) => {
+  ])("%s is refused, and pointed at", async (_, edge, counts, code) => {
     const outside = (spec: JobPolicy, count: number) => {
       expect(keptOrRefused(put(spec, count))).toEqual([`${code} ${pointer}`]);
     };
     outside({ name: "a" }, edge);
-    fc.assert(fc.property(jobPolicies(), counts, outside));
+    await fc.assert(fc.property(jobPolicies(), counts, outside));
   });
 });
 
@@ -95,7 +95,7 @@ const survived = fc
   });
 
 describe("a Job with a limit (J4, J7)", () => {
-  it("whose every attempt fails has exactly one attempt more than its limit", () => {
+  it("whose every attempt fails has exactly one attempt more than its limit", async () => {
     const law = (backoffLimit: number) => {
       const endings = Array.from({ length: backoffLimit + 1 }, (): Ending => "fails");
       const { job, tasks } = afterEndings(endings, { backoffLimit });
@@ -103,11 +103,11 @@ describe("a Job with a limit (J4, J7)", () => {
       expect([job.attempts, tasks.length]).toEqual([backoffLimit + 1, backoffLimit + 1]);
     };
     for (const edge of [0, 1]) law(edge);
-    fc.assert(fc.property(fc.nat(200), law));
+    await fc.assert(fc.property(fc.nat(200), law));
   });
 
-  it("is over with the attempt after its last retry, and ignores no more than it may", () => {
-    fc.assert(
+  it("is over with the attempt after its last retry, and ignores no more than it may", async () => {
+    await fc.assert(
       fc.property(survived, ({ limits, all }) => {
         for (const last of ["fails", "is lost", "succeeds"] as const) {
           const { job, tasks } = afterEndings([...all, last], limits);
@@ -120,8 +120,8 @@ describe("a Job with a limit (J4, J7)", () => {
     );
   });
 
-  it("ends with its first success, at whichever attempt", () => {
-    fc.assert(
+  it("ends with its first success, at whichever attempt", async () => {
+    await fc.assert(
       fc.property(survived, ({ limits, some }) => {
         const { job, tasks } = afterEndings([...some, "succeeds"], limits);
         const counted = some.filter((ending) => ending === "fails").length;
@@ -140,13 +140,13 @@ function fail(state: JobState, failure: Failure, now: number) {
 }
 
 describe("the retries of any policy (J4, J6, J7)", () => {
-  it("without a limit, a backoff allows three retries, and a limit of 0 allows none", () => {
+  it("without a limit, a backoff allows three retries, and a limit of 0 allows none", async () => {
     const attemptsOf = (policy: Omit<JobPolicy, "name">): number => {
       let state = atlas(policy);
       while (state.job.status === "pending") state = fail(state, {}, START).state as JobState;
       return state.job.attempts;
     };
-    fc.assert(
+    await fc.assert(
       fc.property(backoffs(), (backoff) => {
         const expected = backoff.kind === "None" ? 1 : 4;
         strictEqual(attemptsOf({ backoff }), expected);
@@ -157,11 +157,11 @@ describe("the retries of any policy (J4, J6, J7)", () => {
     strictEqual(attemptsOf({}), 1);
   });
 
-  it("a lost worker is forgiven maxIgnored times, 10 by default, and then counts", () => {
+  it("a lost worker is forgiven maxIgnored times, 10 by default, and then counts", async () => {
     const losses = fc.constantFrom<Failure>({ isWorkerError: true }, { reason: "nodeLost" });
     const rules = [{ action: "Ignore", onReasons: ["nodeLost"] }] as const;
     const limits = fc.option(fc.nat(12), { nil: undefined, freq: 2 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(3), limits, losses, (backoffLimit, maxIgnored, loss) => {
         let state = atlas({ backoffLimit, failurePolicy: { rules, maxIgnored } });
         for (let left = (maxIgnored ?? 10) + backoffLimit + 1; left > 0; left -= 1) {
@@ -173,7 +173,7 @@ describe("the retries of any policy (J4, J6, J7)", () => {
     );
   });
 
-  it("each failure is counted, ignored or final as the ledger of retries says", () => {
+  it("each failure is counted, ignored or final as the ledger of retries says", async () => {
     const law = fc.property(retryPolicies, failureRuns, (policy, failures) => {
       let state = atlas(policy);
       for (const { failure, elapsedMs, ...expected } of retriesOf(policy, failures)) {
@@ -188,10 +188,10 @@ describe("the retries of any policy (J4, J6, J7)", () => {
         strictEqual(state.tasks.length, attempts + ignoredFailures);
       }
     });
-    fc.assert(law, { numRuns: 300 });
+    await fc.assert(law, { numRuns: 300 });
   });
 
-  it("nextRetry and isLastAttempt agree with that ledger after each failure", () => {
+  it("nextRetry and isLastAttempt agree with that ledger after each failure", async () => {
     const overrides = fc.record(
       {
         retryAfterMs: fc.constantFrom(0, 1000, 1500),
@@ -226,11 +226,11 @@ describe("the retries of any policy (J4, J6, J7)", () => {
         if (createdAt) throws(() => nextRetry(policy, { failures: 1, now: START }), /createdAt/);
       },
     );
-    fc.assert(law, { numRuns: 300 });
+    await fc.assert(law, { numRuns: 300 });
   });
 
-  it("nextRetry allows exactly backoffLimit retries, however large that is", () => {
-    fc.assert(
+  it("nextRetry allows exactly backoffLimit retries, however large that is", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 10_000 }), (backoffLimit) => {
         const retries = (failures: number) =>
           nextRetry({ backoffLimit }, { failures, now: 0 }).retry;
@@ -239,10 +239,10 @@ describe("the retries of any policy (J4, J6, J7)", () => {
     );
   });
 
-  it("a growing delay stops at 600 s by default, unless it starts there or above", () => {
+  it("a growing delay stops at 600 s by default, unless it starts there or above", async () => {
     const firstDelays = fc.constantFrom(0, 1, 599, 600, 601);
     const counts = fc.oneof(fc.integer({ min: 1, max: 12 }), fc.constant(2000));
-    fc.assert(
+    await fc.assert(
       fc.property(firstDelays, counts, (delaySeconds, failures) => {
         const backoff = { kind: "Exponential", delaySeconds } as const;
         const seconds = retryDelaySeconds(backoff, { failures, jobId: "j" });
@@ -251,8 +251,8 @@ describe("the retries of any policy (J4, J6, J7)", () => {
     );
   });
 
-  it("jitter shortens a delay by at most its share, differently for each Job", () => {
-    fc.assert(
+  it("jitter shortens a delay by at most its share, differently for each Job", async () => {
+    await fc.assert(
       fc.property(backoffs(), fc.integer({ min: 1, max: 12 }), (backoff, failures) => {
         const jitter = backoff.kind === "None" ? 0 : (backoff.jitter ?? 0);
         const fullMs = delayMsOf(backoff, failures);
@@ -270,8 +270,8 @@ describe("the retries of any policy (J4, J6, J7)", () => {
     );
   });
 
-  it("a count of failures that is not a whole number from 1 is refused", () => {
-    fc.assert(
+  it("a count of failures that is not a whole number from 1 is refused", async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.constantFrom(0, 1.5), fc.integer({ max: 0 })), (failures) => {
         throws(() => retryDelaySeconds(undefined, { failures, jobId: "j" }), RangeError);
         throws(() => nextRetry({}, { failures, now: 0 }), TypeError);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import {
   createJob,
@@ -243,8 +243,8 @@ const plainPolicies = jobPolicies().map((policy): JobPolicy => {
   return { ...policy, backoff: { ...policy.backoff, jitter: 0 } };
 });
 
-it("a Job agrees with a reading of the rules of its own, command by command (J2 to J9)", () => {
-  fc.assert(
+it("a Job agrees with a reading of the rules of its own, command by command (J2 to J9)", async () => {
+  await fc.assert(
     fc.property(
       plainPolicies,
       fc.commands(commands, { maxCommands: 60, size: "max" }),

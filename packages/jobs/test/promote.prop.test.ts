@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import {
   assignableAt,
@@ -12,8 +12,8 @@ import {
 } from "../src/index.ts";
 import { jobStates } from "../src/testing.ts";
 
-it("a promoted Job is assignable at once, with its attempts and deadline unchanged", () => {
-  fc.assert(
+it("a promoted Job is assignable at once, with its attempts and deadline unchanged", async () => {
+  await fc.assert(
     fc.property(jobStates(), (state) => {
       const at = state.job.updatedAt;
       const promoted = promoteJob(state, at);
@@ -29,8 +29,8 @@ it("a promoted Job is assignable at once, with its attempts and deadline unchang
   );
 });
 
-it("an attempt is the last exactly if none can start after exit code 1", () => {
-  fc.assert(
+it("an attempt is the last exactly if none can start after exit code 1", async () => {
+  await fc.assert(
     fc.property(jobStates(), (state) => {
       if (isTerminalJob(state.job.status)) return;
       const { id: taskId } = currentTask(state);

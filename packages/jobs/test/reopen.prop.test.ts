@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import {
   createJob,
@@ -40,8 +40,8 @@ function exhaust(first: State, exitCode: number) {
   return { state, trace };
 }
 
-it("each budget has the attempts, delays and deadline of the first (J4, J8)", () => {
-  fc.assert(
+it("each budget has the attempts, delays and deadline of the first (J4, J8)", async () => {
+  await fc.assert(
     fc.property(jobPolicies(), fc.integer({ min: 1, max: 3 }), (spec, exitCode) => {
       const first = exhaust(create(spec), exitCode);
       let { state } = first;
@@ -55,8 +55,8 @@ it("each budget has the attempts, delays and deadline of the first (J4, J8)", ()
   );
 });
 
-it("only a failed Job without a live task reopens, and only once (J5, J10)", () => {
-  fc.assert(
+it("only a failed Job without a live task reopens, and only once (J5, J10)", async () => {
+  await fc.assert(
     fc.property(jobStates(), (state) => {
       const step = retry(state, 0);
       const mayReopen =
@@ -68,9 +68,9 @@ it("only a failed Job without a live task reopens, and only once (J5, J10)", () 
   );
 });
 
-it("a refused retry says why, and a cancelled Job reopens only on request (J5, J10)", () => {
+it("a refused retry says why, and a cancelled Job reopens only on request (J5, J10)", async () => {
   const endings = fc.constantFrom("cancelRequested", "deleteRequested", "timeReached", undefined);
-  fc.assert(
+  await fc.assert(
     fc.property(endings, fc.boolean(), fc.boolean(), (type, hasStopped, includesCancelled) => {
       let state = create({ name: "j", activeDeadlineSeconds: 1 });
       const report = { type: "taskReported", taskId: currentTask(state).id } as const;
@@ -93,10 +93,10 @@ it("a refused retry says why, and a cancelled Job reopens only on request (J5, J
   );
 });
 
-it("a retry can set the deadline of its budget, rounded up to seconds (J8)", () => {
+it("a retry can set the deadline of its budget, rounded up to seconds (J8)", async () => {
   const { state } = exhaust(create({ name: "j", activeDeadlineSeconds: 60 }), 1);
   const event = { type: "retryRequested", at: 5000 } as const;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 1000 }), fc.constantFrom(0, 0.5), (seconds, less) => {
       const step = transitionJob(state, { ...event, deadlineSeconds: seconds - less });
       expect(deadlineOf(parseJobState(step.state).job)).toBe(5000 + seconds * 1000);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { nextRetry, parseRetryAfter } from "../src/index.ts";
 
@@ -43,8 +43,8 @@ describe("parseRetryAfter", () => {
     expect(parseRetryAfter(header, now)).toBeUndefined();
   });
 
-  it("reads every date that toUTCString writes", () => {
-    fc.assert(
+  it("reads every date that toUTCString writes", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: -1e9, max: 1e9 }), (seconds) => {
         const header = new Date(now + seconds * 1000).toUTCString();
         expect(parseRetryAfter(header, now)).toBe(Math.max(0, seconds * 1000));

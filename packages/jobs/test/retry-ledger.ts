@@ -1,5 +1,5 @@
 // The rules J4, J6 and J7 as two budgets that failures use up, with no code of the implementation.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Backoff, FailureReason, FailureRule, JobPolicy, JobReason } from "../src/index.ts";
 
 import { MAX_SECONDS } from "../src/model/spec.ts";

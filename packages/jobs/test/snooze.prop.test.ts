@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import {
   archiveTasks,
@@ -27,9 +27,9 @@ const running = (policy: object) =>
   });
 const snoozed = { type: "taskSnoozed", until: 9_000 };
 
-it("a Job fails after backoffLimit + 1 failures or a permanent one, however often it snoozes (J4)", () => {
+it("a Job fails after backoffLimit + 1 failures or a permanent one, however often it snoozes (J4)", async () => {
   const attempts = fc.array(fc.nat(4), { minLength: 6, maxLength: 6 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(5), attempts, fc.nat(8), (backoffLimit, snoozes, permanent) => {
       let state = running({ backoffLimit });
       for (let attempt = 0; state.job.status !== "failed"; attempt += 1) {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import {
   assignableAt,
@@ -22,10 +22,10 @@ type State = JobState<JobPolicy>;
 /** The only fields of a well-typed event for which no value can be substituted. */
 const ESSENTIAL = /^\/(at|taskId|nodeId|until|deadlineSeconds|waits\/\d\/\w+)$/;
 
-it("a value that compiles is accepted, or is refused by its field's name (J3, J4, J11)", () => {
+it("a value that compiles is accepted, or is refused by its field's name (J3, J4, J11)", async () => {
   const histories = fc.array(events, { minLength: 4, maxLength: 8 });
   let created = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(policies, retryOptions, histories, (policy, options, history) => {
       const { seed: jobId = "", createdAt: now = 0 } = options;
       const state = unlessRefused(

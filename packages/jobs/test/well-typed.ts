@@ -1,6 +1,6 @@
 // Generators of values that compile, however odd. Each is checked against its type: a field, a
 // variant or a literal that is added to the type and not here is a compile error.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type {
   Backoff,
   FailurePolicy,

@@ -1,7 +1,7 @@
 import { matchesCron, parseCron } from "@mesh/cron";
 import type { CronJobManifest, Manifest } from "@mesh/declaration";
 import { cronJobManifests, manifests, schedules } from "@mesh/declaration/testing";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { escapeExpansion } from "../src/expansion.ts";
@@ -56,8 +56,8 @@ function matchesThere(schedule: string, at: Date): boolean {
 }
 
 describe("toKubernetes", () => {
-  it("every object of a valid manifest satisfies the schemas of Kubernetes", () => {
-    fc.assert(
+  it("every object of a valid manifest satisfies the schemas of Kubernetes", async () => {
+    await fc.assert(
       fc.property(manifests().map(withoutOffers), (manifest) => {
         const { objects, diagnostics } = toKubernetes(manifest, {
           ...ALL,
@@ -84,8 +84,8 @@ describe("toKubernetes", () => {
     },
   );
 
-  it("is plain data, and the same as YAML", () => {
-    fc.assert(
+  it("is plain data, and the same as YAML", async () => {
+    await fc.assert(
       fc.property(manifests(), (manifest) => {
         const { objects } = toKubernetes(manifest, { ...ALL, claims: claimsOf(manifest) });
         expect(JSON.parse(JSON.stringify(objects))).toEqual(objects);
@@ -97,8 +97,8 @@ describe("toKubernetes", () => {
     );
   });
 
-  it("an error means no objects, and accepting a refusal makes it a warning", () => {
-    fc.assert(
+  it("an error means no objects, and accepting a refusal makes it a warning", async () => {
+    await fc.assert(
       fc.property(cronJobManifests().map(withoutOffers), (manifest) => {
         const strict = toKubernetes(manifest);
         const errors = strict.diagnostics.filter(({ severity }) => severity === "error");
@@ -112,8 +112,8 @@ describe("toKubernetes", () => {
     );
   });
 
-  it("a schedule that is not refused fires on the same days there (C3)", () => {
-    fc.assert(
+  it("a schedule that is not refused fires on the same days there (C3)", async () => {
+    await fc.assert(
       fc.property(schedules(), fc.nat(2_000), (schedule, days) => {
         const manifest: CronJobManifest = {
           kind: "CronJob",
@@ -134,9 +134,9 @@ describe("toKubernetes", () => {
     );
   });
 
-  it("a string reaches the process as it was written", () => {
+  it("a string reaches the process as it was written", async () => {
     const text = fc.string({ unit: fc.constantFrom(..."$()aB "), maxLength: 12 });
-    fc.assert(
+    await fc.assert(
       fc.property(text, (written) => {
         expect(expand(escapeExpansion(written))).toBe(written);
       }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   type Assignment,
@@ -96,8 +96,8 @@ function placeOneByOne(pending: readonly PendingTask[], given: readonly NodeStat
 }
 
 describe("placeTasks", () => {
-  it("gives each task the node that checking every node would give it (S3)", () => {
-    fc.assert(
+  it("gives each task the node that checking every node would give it (S3)", async () => {
+    await fc.assert(
       fc.property(tasks, nodes, (pending, given) => {
         expect(placeTasks(pending, given).assignments).toEqual(placeOneByOne(pending, given));
       }),
@@ -105,8 +105,8 @@ describe("placeTasks", () => {
     );
   });
 
-  it("places each task or says why not, once, in the order given", () => {
-    fc.assert(
+  it("places each task or says why not, once, in the order given", async () => {
+    await fc.assert(
       fc.property(tasks, nodes, (pending, given) => {
         const { assignments, unplaced } = placeTasks(pending, given);
         const ids = pending.map(({ taskId }) => taskId);
@@ -122,8 +122,8 @@ describe("placeTasks", () => {
     );
   });
 
-  it("never gives away more than a node has left", () => {
-    fc.assert(
+  it("never gives away more than a node has left", async () => {
+    await fc.assert(
       fc.property(tasks, nodes, (pending, given) => {
         const requests = new Map(pending.map(({ taskId, request }) => [taskId, request]));
         const { assignments } = placeTasks(pending, given);
@@ -142,8 +142,8 @@ describe("placeTasks", () => {
     );
   });
 
-  it("counts each node once among the reasons", () => {
-    fc.assert(
+  it("counts each node once among the reasons", async () => {
+    await fc.assert(
       fc.property(tasks, nodes, (pending, given) => {
         for (const { reasons } of placeTasks(pending, given).unplaced) {
           expect(reasons.reduce((total, reason) => total + reason.nodes, 0)).toBe(given.length);
@@ -152,19 +152,19 @@ describe("placeTasks", () => {
     );
   });
 
-  it("does not depend on the order in which nodes are given", () => {
+  it("does not depend on the order in which nodes are given", async () => {
     const shuffled = nodes.chain((given) =>
       fc.tuple(fc.constant(given), fc.shuffledSubarray([...given], { minLength: given.length })),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(tasks, shuffled, (pending, [given, other]) => {
         expect(placeTasks(pending, other)).toEqual(placeTasks(pending, given));
       }),
     );
   });
 
-  it("changes none of its arguments, and its result is plain JSON", () => {
-    fc.assert(
+  it("changes none of its arguments, and its result is plain JSON", async () => {
+    await fc.assert(
       fc.property(tasks, nodes, (pending, given) => {
         const before = structuredClone([pending, given]);
         const result = placeTasks(pending, given);
@@ -176,9 +176,9 @@ describe("placeTasks", () => {
   });
 });
 
-it("the cases of these properties meet each kind of obstacle", () => {
+it("the cases of these properties meet each kind of obstacle", async () => {
   const seen = new Set<UnplacedReason["reason"]>();
-  for (const [pending, given] of fc.sample(fc.tuple(tasks, nodes), 300)) {
+  for (const [pending, given] of await fc.sample(fc.tuple(tasks, nodes), { numRuns: 300 })) {
     for (const { reasons } of placeTasks(pending, given).unplaced) {
       for (const { reason } of reasons) seen.add(reason);
     }

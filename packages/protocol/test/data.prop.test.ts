@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as v from "valibot";
 import { describe, expect, it } from "vitest";
 import {
@@ -87,8 +87,8 @@ const shapes: readonly [string, v.GenericSchema, fc.Arbitrary<object>][] = [
 describe("plain data", () => {
   it.each(shapes)(
     "%s: what the schema accepts comes out the same, also after JSON",
-    (_, s, values) => {
-      fc.assert(
+    async (_, s, values) => {
+      await fc.assert(
         fc.property(values, (value) => {
           const parsed = v.parse(s, value);
           expect(parsed).toEqual(value);
@@ -98,16 +98,19 @@ describe("plain data", () => {
     },
   );
 
-  it.each(shapes)("%s: an unknown field at the top is refused, never dropped", (_, s, values) => {
-    const field = name.filter((key) => key !== "__proto__" && !(key in Object.prototype));
-    fc.assert(
-      fc.property(values, field, (value, key) => {
-        fc.pre(!(key in value));
-        const optional = ["isCurrent", "generation", "declaration"].includes(key);
-        expect(v.is(s, { ...value, [key]: null })).toBe(
-          optional && key === "declaration" && s === pollAnswerSchema,
-        );
-      }),
-    );
-  });
+  it.each(shapes)(
+    "%s: an unknown field at the top is refused, never dropped",
+    async (_, s, values) => {
+      const field = name.filter((key) => key !== "__proto__" && !(key in Object.prototype));
+      await fc.assert(
+        fc.property(values, field, (value, key) => {
+          fc.pre(!(key in value));
+          const optional = ["isCurrent", "generation", "declaration"].includes(key);
+          expect(v.is(s, { ...value, [key]: null })).toBe(
+            optional && key === "declaration" && s === pollAnswerSchema,
+          );
+        }),
+      );
+    },
+  );
 });

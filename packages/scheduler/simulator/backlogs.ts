@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { EnqueuedJob, FlowLimits } from "../src/index.ts";
 import { fault, one, some } from "./generators.ts";
 import {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { EnqueuedJob } from "../src/index.ts";
 import { fault, jobFields, one } from "./generators.ts";
 import {

@@ -2,7 +2,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compareSchedulers } from "./agreement.ts";
 import { shortfallsOf } from "./coverage.ts";
 import { postgres, sqlite } from "./databases.ts";
@@ -105,7 +105,9 @@ async function search(): Promise<boolean> {
     const seed = options.seed + runs;
     let { laws } = options;
     const { kind, scenarios } = planOf(seed);
-    const holds = fc.asyncProperty(scenarios, async (scenario) => {
+    const shrinkUntil = performance.now() + SHRINK_MS;
+    const holds = fc.property(scenarios, async (scenario) => {
+      fc.pre(performance.now() < shrinkUntil);
       const { journal, violations, cases } = await judge(scenario, laws);
       judged.push(cases);
       attempts += journal.attempts.length;
@@ -115,8 +117,14 @@ async function search(): Promise<boolean> {
       laws = [violation.law];
       throw new Error(violation.text);
     });
-    const limits = { numRuns: 1, unbiased: true, skipAllAfterTimeLimit: SHRINK_MS };
-    const { counterexample, errorInstance } = await fc.check(holds, { seed, ...limits });
+    const { promise: details, resolve } = Promise.withResolvers<fc.RunDetails<[Scenario]>>();
+    await fc.assert(holds, {
+      seed,
+      numRuns: 1,
+      noDefaultPlugins: true,
+      plugins: [fc.unbiased(), () => ({ onAllRunsComplete: resolve })],
+    });
+    const { counterexample, errorInstance } = await details;
     if (counterexample === null) continue;
     const file = join(FOLDER, `scenario-${seed}.json`);
     mkdirSync(FOLDER, { recursive: true });
@@ -143,7 +151,7 @@ async function findDefects(names: readonly string[]): Promise<boolean> {
     const broken = await compileLibrary(DEFECTS[name]);
     let result = `not found in ${options.runs} seeds`;
     for (let seed = options.seed; seed < options.seed + options.runs; seed += 1) {
-      const scenario = scenarioOf(seed);
+      const scenario = await scenarioOf(seed);
       const [violation] = (await judge(scenario, options.laws, broken)).violations;
       if (!violation || (await judge(scenario, options.laws)).violations.length > 0) continue;
       result = `seed ${seed} breaks the law "${violation.law}": ${violation.text.split("\n")[0]}`;

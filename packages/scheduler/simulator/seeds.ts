@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { backlogs, contests, limitedGroups, scarceSlots } from "./backlogs.ts";
 import { failing, lifeOf, mixed, repetitive } from "./compose.ts";
 import { quotas, recoveries, streams } from "./ordinary.ts";
@@ -46,5 +46,11 @@ export function planOf(seed: number): (typeof CYCLE)[number] {
   return { kind, scenarios: scenarios.map((scenario) => ({ hasRotation, ...scenario })) };
 }
 
-export const scenarioOf = (seed: number): Scenario =>
-  fc.sample(planOf(seed).scenarios, { seed, numRuns: 1, unbiased: true })[0] as Scenario;
+export async function scenarioOf(seed: number): Promise<Scenario> {
+  const [scenario] = await fc.sample(planOf(seed).scenarios, {
+    seed,
+    numRuns: 1,
+    plugins: [fc.unbiased()],
+  });
+  return scenario as Scenario;
+}

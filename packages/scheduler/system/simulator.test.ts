@@ -13,9 +13,9 @@ const run = (scenario: Scenario) => simulate(program, scenario, postgres(serverU
 const violations = (journal: Journal) => checkLaws(journal).violations;
 
 /** The first seed of this kind in which workers rotate. */
-function seedOf(kind: keyof typeof KINDS): number {
+async function seedOf(kind: keyof typeof KINDS): Promise<number> {
   let seed = 1;
-  while (planOf(seed).kind !== kind || !scenarioOf(seed).hasRotation) seed += 1;
+  while (planOf(seed).kind !== kind || !(await scenarioOf(seed)).hasRotation) seed += 1;
   return seed;
 }
 
@@ -29,7 +29,7 @@ describe.skipIf(!serverUrl)("the simulator on PostgreSQL", () => {
     "stream",
     "recovery",
   ])("workers in a rotation keep the laws in the scenario %s", async (kind) => {
-    const journal = await run(scenarioOf(seedOf(kind)));
+    const journal = await run(await scenarioOf(await seedOf(kind)));
     expect(violations(journal)).toEqual([]);
     expect(journal.storeCalls.map(({ name }) => name)).toContain("announce");
   });

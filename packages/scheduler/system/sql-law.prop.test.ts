@@ -1,7 +1,7 @@
 // After its commit, nobody can tell whether a Job or a message came from SQL or from TypeScript.
 // Each generated program runs on two schemas, and only one of them gets calls in SQL.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { createScheduler, type HandlerContext } from "../src/index.ts";
 import { factsOf, readJob } from "../src/model/job-state.ts";
@@ -194,13 +194,10 @@ it.each([false, true])(
   async (hasWorker) => {
     const [mixed, plain] = [await openWorld(true), await openWorld(false)];
     if (hasWorker) await Promise.all([mixed.worker.start(), plain.worker.start()]);
-    const law = fc.asyncProperty(
-      fc.array(call, { minLength: 12, maxLength: 24 }),
-      async (calls) => {
-        const runs = await Promise.all([mixed.run(calls, hasWorker), plain.run(calls, hasWorker)]);
-        expect(runs[0]).toEqual(runs[1]);
-      },
-    );
+    const law = fc.property(fc.array(call, { minLength: 12, maxLength: 24 }), async (calls) => {
+      const runs = await Promise.all([mixed.run(calls, hasWorker), plain.run(calls, hasWorker)]);
+      expect(runs[0]).toEqual(runs[1]);
+    });
     const numRuns = Number(process.env.FC_RUNS ?? 20);
     await fc
       .assert(law, { numRuns, examples, endOnFailure: true })

@@ -2,7 +2,7 @@
 // while each statement is on its way. Triggers record which transaction has written which table.
 
 import { setImmediate } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type Scheduler } from "../src/index.ts";
 import { postgresStore } from "../src/postgres.ts";
@@ -171,7 +171,7 @@ describe.runIf(serverUrl).each(tested)("a transaction of %s", (title, connect) =
       return isReached;
     };
 
-    const holdsAtEveryAwait = fc.asyncProperty(scenarios, async (scenario) => {
+    const holdsAtEveryAwait = fc.property(scenarios, async (scenario) => {
       for (let point = 0; await endAt(point, scenario); point += 1);
     });
     const numRuns = everyCallAndEnding.length + 15;

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { shortfallsOf } from "../simulator/coverage.ts";
 import { DEFECTS } from "../simulator/defects.ts";
@@ -25,9 +25,12 @@ describe("a cycle of seeds", () => {
     expect(script).toContain("simulate -w @mesh/scheduler -- --seed 1 --cycles 1\n");
   });
 
-  it("and the next one run each kind with and without a rotation", () => {
+  it("and the next one run each kind with and without a rotation", async () => {
     const seeds = [...cycleFrom(1), ...cycleFrom(1 + CYCLE_SEEDS)];
-    const plans = seeds.map((seed) => `${planOf(seed).kind} ${scenarioOf(seed).hasRotation}`);
+    const plans = await Array.fromAsync(
+      seeds,
+      async (seed) => `${planOf(seed).kind} ${(await scenarioOf(seed)).hasRotation}`,
+    );
     expect(new Set(plans).size).toBe(2 * Object.keys(KINDS).length);
   });
 });
@@ -41,7 +44,7 @@ describe("a law has judged too little", () => {
   });
 
   it("in a tour only if it needs a stream or a backlog", async () => {
-    const [scenario] = fc.sample(tours, { seed: 1, numRuns: 1 }) as [Scenario];
+    const [scenario] = (await fc.sample(tours, { seed: 1, numRuns: 1 })) as [Scenario];
     const { cases, violations } = checkLaws(await simulate(program, scenario));
     const judged = [...cases.keys()].map((key) => key.split(":")[0]);
     const lacking = Object.keys(LAWS).filter((law) => !judged.includes(law));
@@ -81,11 +84,11 @@ describe("CI's seeds find a defect", () => {
 
   it.each(findings)("%s in seed %i, by the law %s", async (name, seed, law) => {
     expect(seed).toBeLessThanOrEqual(CYCLE_SEEDS);
-    const journal = await simulate(await compileLibrary(DEFECTS[name]), scenarioOf(seed));
+    const journal = await simulate(await compileLibrary(DEFECTS[name]), await scenarioOf(seed));
     expect(brokenLaws(journal)).toContain(law);
   });
 
   it.each([...new Set(findings.map(([, seed]) => seed))])("and none in seed %i", async (seed) => {
-    expect(checkLaws(await simulate(program, scenarioOf(seed))).violations).toEqual([]);
+    expect(checkLaws(await simulate(program, await scenarioOf(seed))).violations).toEqual([]);
   });
 });

@@ -28,10 +28,9 @@ const enqueue = (fields: object, ...calls: Behaviour[]) =>
   call(10, "enqueue", { work: "a", input: { calls }, ...fields });
 
 describe("the simulator", () => {
-  it("generates every method of a scheduler", () => {
-    const actions = Array.from({ length: 600 }, (_, seed) => scenarioOf(seed)).flatMap(
-      ({ steps }) => steps.map((one) => one.action),
-    );
+  it("generates every method of a scheduler", async () => {
+    const scenarios = await Array.fromAsync({ length: 600 }, (_, seed) => scenarioOf(seed));
+    const actions = scenarios.flatMap(({ steps }) => steps.map((one) => one.action));
     const generated = actions.flatMap((one): readonly string[] => {
       if (one.kind === "call") return [one.method];
       if (one.kind !== "deploy") return [];
@@ -131,7 +130,7 @@ it("an attempt is aborted before another worker can take over its lease", async 
 });
 
 it.each([1, 7, 13])("the test scheduler agrees with a worker on seed %i", async (seed) => {
-  const { journal, difference } = await compareSchedulers(scenarioOf(seed));
+  const { journal, difference } = await compareSchedulers(await scenarioOf(seed));
   expect([journal.calls.length > 0, difference]).toEqual([true, undefined]);
 });
 

@@ -1,7 +1,7 @@
 // The law of an applied folder. After any commits, each applied with `--prune`, the fleet does what
 // a first apply of the last one would do, apart from history and what a person has suspended.
 // `diff` and a dry run name every effect of the apply that follows them, and no other.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import {
   type Bench,
@@ -85,7 +85,7 @@ const EXAMPLES = [
 
 it("a fleet follows its folder, and a preview names every effect", async () => {
   const seen = new Set<string>();
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.tuple(files, files, files),
     fc.array(commits, { minLength: 1, maxLength: 9, size: "max" }),
     async (first, history) => {

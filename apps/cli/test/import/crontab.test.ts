@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { parseManifestsYaml } from "@mesh/declaration/yaml";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, describe, expect, it } from "vitest";
 import { mesh, temporaryFolder } from "../support/mesh.ts";
 
@@ -253,7 +253,7 @@ describe("mesh import crontab", () => {
       "\r",
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(pieces, { maxLength: 25 }), async (parts) => {
+      fc.property(fc.array(pieces, { maxLength: 25 }), async (parts) => {
         const ran = await crontab(parts.join(""), "--count", "1");
         expect([0, 2, 3]).toContain(ran.exitCode);
         // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what it is about

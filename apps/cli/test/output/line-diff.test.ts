@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { lineDiff } from "../../src/output/line-diff.ts";
 
@@ -73,9 +73,9 @@ describe("lineDiff", () => {
     expect(diff).toHaveLength(200_001);
   });
 
-  it("applied to the old text it gives the new one", () => {
+  it("applied to the old text it gives the new one", async () => {
     const lines = fc.array(fc.constantFrom("a", "b", "c", "-d", "+e"), { maxLength: 30 });
-    fc.assert(
+    await fc.assert(
       fc.property(lines, lines, (before, after) => {
         expect(patched(before, lineDiff(text(before), text(after)))).toEqual(after);
       }),

@@ -1,6 +1,6 @@
 import { formatYaml } from "@mesh/declaration/yaml";
 import type { Entry } from "@mesh/importers";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { parse } from "yaml";
 import { offerLines } from "../../src/import/offer-lines.ts";
@@ -30,7 +30,7 @@ async function assertReadBack(
   expected: (given: readonly string[]) => object,
   numRuns: number,
 ): Promise<void> {
-  const property = fc.asyncProperty(texts, async (given) => {
+  const property = fc.property(texts, async (given) => {
     const yaml = await write(given);
     for (const version of ["1.1", "1.2"] as const) {
       expect(parse(yaml, { version })).toMatchObject(expected(given));

@@ -2,7 +2,7 @@
 
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { IMAGE } from "../../../../packages/fleet/test/support/harness.ts";
 
 /** A folder has up to one file for each animal. A rename changes its number. */

@@ -1,7 +1,7 @@
 // Real zones change their clocks rarely, and a random expression seldom matches near a change.
 // This generates the zone too, and aims the expression at the wall-clock times around its changes.
 // Numbers are minutes since the epoch, except in the fields of `ClockChangeCase`.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   type CronExpression,
   type CronSchedule,

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { CRON_DIALECTS, type CronDialect } from "../../src/index.ts";
 
 const oneOf = (words: string) => fc.constantFrom(...words.split(" "));

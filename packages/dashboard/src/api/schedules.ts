@@ -20,7 +20,7 @@ export function useSchedules(): Listed {
   const [partial, setPartial] = useState<readonly ScheduleRow[]>();
   const latest = useRef({ own: 0 });
   latest.current.own = useLink().own;
-  const last = useRef<{ all: readonly ScheduleRow[]; at: number; own: number }>();
+  const last = useRef<{ all: readonly ScheduleRow[]; at: number; own: number }>(undefined);
   const { value } = useLoaded("schedules", async (_, signal) => {
     const [before, at, { own }] = [last.current, Date.now(), latest.current];
     if (before?.own === own && before.all.length >= PAGE && at - before.at < LIST_MS) {

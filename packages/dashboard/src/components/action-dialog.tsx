@@ -212,10 +212,15 @@ function Input({ field, error }: { readonly field: Field; readonly error: Error 
   const { name, label, type, value } = field;
   const input = useRef<HTMLInputElement>(null);
   useLayoutEffect(() => error && input.current?.focus(), [error]);
+  // Preact's types tie the ARIA roles to one `type`, so they refuse a union.
   const attributes =
     type === "checkbox"
       ? { type, value: "true", defaultChecked: value === true }
-      : { type, step: type === "number" ? "any" : undefined, defaultValue: value?.toString() };
+      : {
+          type: type as "text",
+          step: type === "number" ? "any" : undefined,
+          defaultValue: value?.toString(),
+        };
   return (
     <>
       <label class={`field ${type}`}>

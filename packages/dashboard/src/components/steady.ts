@@ -11,7 +11,7 @@ export function useSteady<T>(latest: T | undefined, isLocked = false) {
   // A hold stores the value of `own` at its event, so the user's next action releases it.
   const [pointerHold, setPointerHold] = useState<number>();
   const [focusHold, setFocusHold] = useState<number>();
-  const element = useRef<Element>();
+  const element = useRef<Element>(undefined);
   const hold = (set: (own: number) => void, { currentTarget }: Event): void => {
     element.current = currentTarget as Element;
     set(own);

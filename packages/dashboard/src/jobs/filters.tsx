@@ -217,7 +217,7 @@ function Field(props: FieldProps) {
   const { field, type, placeholder } = props;
   const isTime = type === "datetime-local";
   const input = useRef<HTMLInputElement>(null);
-  const timer = useRef<ReturnType<typeof setTimeout>>();
+  const timer = useRef<ReturnType<typeof setTimeout>>(undefined);
   const isCorrection = useRef(false);
   const latest = useRef(props);
   latest.current = props;
@@ -252,7 +252,8 @@ function Field(props: FieldProps) {
       <span>{FILTER_LABELS[field]}</span>
       <input
         ref={input}
-        type={type}
+        // Preact's types tie the ARIA roles to one `type`, so they refuse a union.
+        type={type as "text"}
         placeholder={placeholder}
         autocapitalize="off"
         spellcheck={false}

@@ -59,7 +59,7 @@ export function JobView(props: {
     pollWhile: (one) =>
       one.status === "running" || one.children?.some(({ status }) => status === "running") === true,
   });
-  const shownPath = useRef<string>();
+  const shownPath = useRef<string>(undefined);
   if (job !== undefined) shownPath.current = path;
   const isDeleted = error?.status === 404 && shownPath.current === path;
   return (

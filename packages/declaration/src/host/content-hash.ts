@@ -1,5 +1,5 @@
-import { sha256 } from "@noble/hashes/sha2";
-import { bytesToHex } from "@noble/hashes/utils";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 
 /** The SHA-256 hash of plain data, as 64 hexadecimal digits. Equal data has the same hash. */
 export function contentHash(value: unknown): string {
@@ -8,7 +8,7 @@ export function contentHash(value: unknown): string {
 
 /** The SHA-256 hash of a string, as 64 hexadecimal digits. */
 export function textHash(text: string): string {
-  return bytesToHex(sha256(text));
+  return bytesToHex(sha256(utf8ToBytes(text)));
 }
 
 /** Data as JSON with sorted keys, so that equal data has the same text. */

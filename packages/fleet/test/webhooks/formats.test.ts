@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { FORMATS, type Format, renderBody } from "../../src/webhooks/formats.ts";
 
@@ -36,21 +36,24 @@ const untrusted = fc
 const LIMITS = { json: 2000, slack: 3000, discord: 2000, teams: 3000, mattermost: 4000 };
 
 describe("webhook formats", () => {
-  it.each(FORMATS)("%s displays any text within its limit, without mentions or links", (format) => {
-    const property = fc.property(untrusted, untrusted, (message, output) => {
-      const texts = displayed(render(format, `Failed: ${message}`, output, 7));
-      expect(texts[0]).toContain("(and 7 more)");
-      for (const text of texts) {
-        expect(text).not.toBe("");
-        expect(text.length).toBeLessThanOrEqual(LIMITS[format]);
-        expect(text).not.toMatch(/@\w|<[!@a]|:\/\/|www\.|\]\(|\{\{|\p{Cs}|\u202e/u);
-        if (format === "slack") expect(text).not.toMatch(/[<>]|&(?!amp;|lt;|gt;)/);
-        if (format === "slack" || format === "teams") continue;
-        expect(text.replace(/^```\n.*?```/gms, "")).not.toMatch(/[*_~|`#]|example|smile/);
-      }
-    });
-    fc.assert(property, { numRuns: 40 });
-  });
+  it.each(FORMATS)(
+    "%s displays any text within its limit, without mentions or links",
+    async (format) => {
+      const property = fc.property(untrusted, untrusted, (message, output) => {
+        const texts = displayed(render(format, `Failed: ${message}`, output, 7));
+        expect(texts[0]).toContain("(and 7 more)");
+        for (const text of texts) {
+          expect(text).not.toBe("");
+          expect(text.length).toBeLessThanOrEqual(LIMITS[format]);
+          expect(text).not.toMatch(/@\w|<[!@a]|:\/\/|www\.|\]\(|\{\{|\p{Cs}|\u202e/u);
+          if (format === "slack") expect(text).not.toMatch(/[<>]|&(?!amp;|lt;|gt;)/);
+          if (format === "slack" || format === "teams") continue;
+          expect(text.replace(/^```\n.*?```/gms, "")).not.toMatch(/[*_~|`#]|example|smile/);
+        }
+      });
+      await fc.assert(property, { numRuns: 40 });
+    },
+  );
 
   const URL_ = "https://example.org/a&b/#/jobs/n/r";
   const ESCAPED = URL_.replace("&", "&amp;");

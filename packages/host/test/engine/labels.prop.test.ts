@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   containerLabels,
@@ -44,8 +44,8 @@ const hasLabels = (labels: object, wanted: object): boolean =>
   Object.entries(wanted).every(([key, value]) => labels[key as keyof object] === value);
 
 describe("labels", () => {
-  it("reading what was written gives the owner back, for every kind (A7)", () => {
-    fc.assert(
+  it("reading what was written gives the owner back, for every kind (A7)", async () => {
+    await fc.assert(
       fc.property(label, owner, (host, one) => {
         expect(readLabels(host, writeLabels(host, one))).toEqual(one);
         expect(hasLabels(writeLabels(host, one), hostLabels(host))).toBe(true);
@@ -53,8 +53,8 @@ describe("labels", () => {
     );
   });
 
-  it("labels of another kind, module, task or host never match (A7)", () => {
-    fc.assert(
+  it("labels of another kind, module, task or host never match (A7)", async () => {
+    await fc.assert(
       fc.property(label, label, pair, (host, other, [one, two]) => {
         fc.pre(host !== other);
         expect(readLabels(other, writeLabels(host, one))).toBeUndefined();
@@ -72,8 +72,8 @@ describe("labels", () => {
     );
   });
 
-  it("labels that somebody else wrote or damaged are nobody's (A7)", () => {
-    fc.assert(
+  it("labels that somebody else wrote or damaged are nobody's (A7)", async () => {
+    await fc.assert(
       fc.property(label, owner, fc.nat(), (host, one, pick) => {
         const labels = Object.entries(writeLabels(host, one));
         const without = labels.filter((_, index) => index !== pick % labels.length);
@@ -82,8 +82,8 @@ describe("labels", () => {
     );
   });
 
-  it("a container's name is one that engines take", () => {
-    fc.assert(
+  it("a container's name is one that engines take", async () => {
+    await fc.assert(
       fc.property(label, owner, (host, one) => {
         expect(containerName(host, one)).toMatch(/^[a-zA-Z0-9][a-zA-Z0-9_.-]{1,100}$/);
       }),

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { type ModuleResource, renderDeclaration } from "@mesh/declaration";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { settingsOf } from "../../src/agent/config.ts";
 import { validateDeclaration } from "../../src/modules/validate.ts";
@@ -274,7 +274,7 @@ describe("a schedule says how often, never what", () => {
       .map((fields) => `${fields.join(" ")} */1`);
     const word = fc.stringMatching(/^[a-z]{1,12}$/);
     await fc.assert(
-      fc.asyncProperty(expression, fc.array(word, { maxLength: 3 }), async (schedule, words) => {
+      fc.property(expression, fc.array(word, { maxLength: 3 }), async (schedule, words) => {
         const world = createWorld({ leaseSeconds: 3600 });
         await world.start();
         await world.declare(

@@ -1,5 +1,5 @@
 import type { NodeStatus } from "@mesh/protocol";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import type { Behaviour } from "../support/simulated-engine.ts";
 import { createWorld, moduleOf, scheduled, service } from "../support/world.ts";
@@ -46,7 +46,7 @@ it("the node's state is that of no run at all, whatever becomes of its runs (A3,
   const without = await statusesOf(["succeeds"], "0 0 1 1 *");
   expect(without.at(-1)).toMatchObject({ applied: true, current: true });
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.constantFrom(...(Object.keys(behaviours) as Fate[])), {
         minLength: 1,
         maxLength: 8,

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { createWorld, moduleOf, scheduled, type World } from "../support/world.ts";
 
@@ -92,7 +92,7 @@ function expectNeverTwo(world: World): void {
 
 it("never two at once: kills anywhere, clock steps, engine away (A4, A7, D11)", async () => {
   await fc.assert(
-    fc.asyncProperty(story, async (reported) => {
+    fc.property(story, async (reported) => {
       let nth = 0;
       const world = createWorld({
         behave: () => {

@@ -33,7 +33,7 @@ const compilerOptions = {
   allowImportingTsExtensions: true,
   experimentalDecorators: true,
 };
-const tsgo = fileURLToPath(new URL("../../../../node_modules/.bin/tsgo", import.meta.url));
+const tsc = fileURLToPath(new URL("../../../../node_modules/.bin/tsc", import.meta.url));
 
 /** The path of an example in the project. JavaScript blocks are type-checked as TypeScript. */
 export function fileOf({ id, path, code, language }: Example): string {
@@ -72,7 +72,7 @@ const isTypeScript = (file: string): boolean => file.endsWith(".ts");
 /** The compiler's errors, each of which starts with its file. */
 export function typeErrors({ folder }: LibraryConsumer): readonly string[] {
   const args = ["--pretty", "false"];
-  const { stdout, stderr, error } = spawnSync(tsgo, args, { cwd: folder, encoding: "utf8" });
+  const { stdout, stderr, error } = spawnSync(tsc, args, { cwd: folder, encoding: "utf8" });
   if (error !== undefined) throw error;
   return `${stdout}${stderr}`.split(/\n(?! )/).filter((line) => line !== "");
 }

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import type { HandlerContext } from "../../src/index.ts";
 import { type MakeStore, serviceOn } from "../support/dashboard.ts";
@@ -53,7 +53,7 @@ export function dashboardCredentialsContract(name: string, make: MakeStore): voi
       "no response or search has a planted secret, and other data survives (%#)",
       (shape, isField) =>
         fc.assert(
-          fc.asyncProperty(fc.stringMatching(/^s3[A-Za-z0-9_-]{12,30}$/), async (secret) => {
+          fc.property(fc.stringMatching(/^s3[A-Za-z0-9_-]{12,30}$/), async (secret) => {
             const data = (place: string) => ({ ...ORDINARY, ...shape(`${place}-${secret}`) });
             const quote = (...places: string[]): string =>
               places

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
 import type { FlowLimits } from "../../src/index.ts";
 import { sumOf } from "../../src/model/collections.ts";
@@ -108,7 +108,7 @@ const SHARED_TURN: ValueOf<typeof contestArbitrary> = {
 };
 
 /** Two queues without limits, whose claims take the fast path first and all steps later. */
-const [BOTH_WAYS] = fc.sample(
+const [BOTH_WAYS] = (await fc.sample(
   fc.record({
     queues: fc.constant(Array(2).fill({ limits: {}, handlers: 1 })),
     crowd: fc.constant(undefined),
@@ -117,7 +117,7 @@ const [BOTH_WAYS] = fc.sample(
     steps: fc.array(stepArbitrary, { minLength: 100, maxLength: 100 }),
   }),
   { seed: 1, numRuns: 1 },
-) as [ValueOf<typeof caseArbitrary>];
+)) as [ValueOf<typeof caseArbitrary>];
 
 /** The exchange of a store, checked against the pure functions of `@mesh/concurrency`. */
 export function exchangeLaws(name: string, storeAt: StoreAt, numRuns: number): void {
@@ -133,7 +133,7 @@ export function exchangeLaws(name: string, storeAt: StoreAt, numRuns: number): v
     const opened = await openStore();
     const picks = { plain: 0, other: 0 };
     await fc.assert(
-      fc.asyncProperty(caseArbitrary, async ({ crowd, hasDebounce, steps, ...given }) => {
+      fc.property(caseArbitrary, async ({ crowd, hasDebounce, steps, ...given }) => {
         // A new database is slow to migrate, and the memory store slows down with each Job.
         const { store, clock } = databaseOf(opened.store) ? opened : await openStore();
         const queues = given.queues.map(({ limits, handlers }) => newQueue(limits, handlers));
@@ -163,7 +163,7 @@ export function exchangeLaws(name: string, storeAt: StoreAt, numRuns: number): v
   it(`on ${name} a busy worker overtakes another's Job by at most two exchanges`, async () => {
     const { store, clock } = await openStore();
     await fc.assert(
-      fc.asyncProperty(contestArbitrary, async (contest) => {
+      fc.property(contestArbitrary, async (contest) => {
         const { limits, groups, earlierJobs, priority, slots } = contest;
         const queue = newQueue(limits, 2);
         const world = await claimWorld(store, clock, [queue]);
@@ -222,7 +222,7 @@ export function exchangeLaws(name: string, storeAt: StoreAt, numRuns: number): v
     const slotCounts = fc.array(between(1, 6), { minLength: 4, maxLength: 4 });
     let serial = 0;
     await fc.assert(
-      fc.asyncProperty(groupCounts, slotCounts, async (sizes, slotsOfExchanges) => {
+      fc.property(groupCounts, slotCounts, async (sizes, slotsOfExchanges) => {
         const works = sizes.map(() => `q${serial++}`);
         const driver = await driverOf(store, Object.fromEntries(works.map((work) => [work, {}])));
         const groups = works.flatMap((work, i) =>

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
 import { definitionsOf } from "../../src/handlers/definitions.ts";
 import { createScheduler, type FlowLimits } from "../../src/index.ts";
@@ -55,7 +55,7 @@ export function flowLaws(name: string, storeAt: StoreAt, numRuns: number): void 
     let serial = 0;
     const steps = fc.array(stepArbitrary, { minLength: 15, maxLength: 40 });
     await fc.assert(
-      fc.asyncProperty(limitsArbitrary, steps, async (limits, commands) => {
+      fc.property(limitsArbitrary, steps, async (limits, commands) => {
         const queue = await model(store, `w${serial++}`, limits);
         for (const { kind, n, ...fields } of commands) {
           if (kind === "wait") clock.now += n * 400;

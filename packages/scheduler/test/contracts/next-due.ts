@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { createScheduler } from "../../src/index.ts";
 import { failOnce, hostOf, START } from "./computed-times.ts";
@@ -101,7 +101,7 @@ function law(make: StoreAt): void {
 
   it("is never later than the next start, and is absent only when all Jobs have run", () =>
     fc.assert(
-      fc.asyncProperty(limits, jobs, pause, async (definition, list, paused) => {
+      fc.property(limits, jobs, pause, async (definition, list, paused) => {
         const { scheduler, clock, ran } = hostOf(make, failOnce, definition);
         await scheduler.pauseWork("a", {
           ...(paused.group && { group: paused.group }),

@@ -1,5 +1,5 @@
 import { currentTask } from "@mesh/jobs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { controlPlaneSql } from "../../src/control-plane/statements.ts";
 import { createScheduler, type SchedulerEvent } from "../../src/index.ts";
@@ -268,7 +268,7 @@ export function deleteExpiredContract(name: string, make: MakeStore): void {
     );
     const withoutDelete = intercept(store, { deleteExpired });
     const plans = fc.array(jobPlans, { minLength: 4, maxLength: 8 });
-    const property = fc.asyncProperty(plans, days, days, async (jobs, keepDays, day) => {
+    const property = fc.property(plans, days, days, async (jobs, keepDays, day) => {
       clock.now = START - 1_000;
       const planned = jobs.map(
         (plan, i) => [plan, recordOfPlan(runtime, plan, `job-${i}`)] as const,

@@ -3,7 +3,7 @@
 // calls of `children` reach PostgreSQL in any order.
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import {
   ChildFailedError,
@@ -201,7 +201,7 @@ export function sameTreesContract(name: string, { newStore, shapes, defaultRuns 
   });
 
   it(`${name}: a worker with one slot runs what the test scheduler runs`, { timeout }, async () => {
-    const property = fc.asyncProperty(fc.oneof(...shapes.map(forests)), async (forest) => {
+    const property = fc.property(fc.oneof(...shapes.map(forests)), async (forest) => {
       const virtual = await onTestScheduler(forest);
       let real = await onWorker(forest, newStore());
       // On a busy machine, a real worker can give its queues their turns in another order.
@@ -211,6 +211,11 @@ export function sameTreesContract(name: string, { newStore, shapes, defaultRuns 
       const logs = `the test scheduler: ${virtual.log.join(", ")}\na worker: ${real.log.join(", ")}\n`;
       expect(virtual, logs).toEqual(real);
     });
-    await fc.assert(property, { numRuns, examples: [[DECLINED_CARD]], includeErrorInReport: true });
+    await fc.assert(property, {
+      numRuns,
+      examples: [[DECLINED_CARD]],
+      noDefaultPlugins: true,
+      plugins: [fc.defaultReporter({ includeErrorInReport: true })],
+    });
   });
 }

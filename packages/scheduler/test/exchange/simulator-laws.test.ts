@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { backlogs } from "../../simulator/backlogs.ts";
 import { type OpenDatabase, sqlite } from "../../simulator/databases.ts";
@@ -56,13 +56,21 @@ async function lawsBrokenBy(scenario: Scenario, open?: OpenDatabase): Promise<re
   return brokenLaws(await simulate(program, scenario, open));
 }
 
-it.each(["group", "priority"] as const)("a backlog can have hundreds of values of %s", (field) => {
-  const counts = fc.sample(backlogs, { seed: 1, numRuns: 30, unbiased: true }).map(({ steps }) => {
-    const jobs = steps.flatMap(({ action }) => (action.kind === "call" ? action.args[0] : []));
-    return new Set((jobs as EnqueuedJob[]).map((job) => job[field])).size;
-  });
-  expect(Math.max(...counts)).toBeGreaterThan(200);
-});
+it.each(["group", "priority"] as const)(
+  "a backlog can have hundreds of values of %s",
+  async (field) => {
+    const scenarios = await fc.sample<Scenario>(backlogs, {
+      seed: 1,
+      numRuns: 30,
+      plugins: [fc.unbiased()],
+    });
+    const counts = scenarios.map(({ steps }) => {
+      const jobs = steps.flatMap(({ action }) => (action.kind === "call" ? action.args[0] : []));
+      return new Set((jobs as EnqueuedJob[]).map((job) => job[field])).size;
+    });
+    expect(Math.max(...counts)).toBeGreaterThan(200);
+  },
+);
 
 describe("simulated workers keep the laws", () => {
   it("when they compete for a global limit", async () => {

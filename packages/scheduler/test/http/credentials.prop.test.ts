@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { HandlerContext } from "../../src/index.ts";
 import { createRedactor } from "../../src/inspect/redactor.ts";
@@ -28,7 +28,7 @@ describe("the dashboard", () => {
     expect(shown(input, redact)).toEqual(expected);
   });
 
-  it("leaves any data without a credential as it is", () => {
+  it("leaves any data without a credential as it is", async () => {
     const word = fc.constantFrom("id", "key", "name", "value", "Ada Lovelace", "a=b", "/a?page=2");
     const { value } = fc.letrec((tie) => ({
       value: fc.oneof(
@@ -38,7 +38,7 @@ describe("the dashboard", () => {
         fc.dictionary(word, tie("value"), { noNullPrototype: true }),
       ),
     }));
-    fc.assert(fc.property(value, (input) => void expect(shown(input)).toEqual(input)));
+    await fc.assert(fc.property(value, (input) => void expect(shown(input)).toEqual(input)));
   });
 
   it("has a store that also masks what no route reads yet", async () => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { errorFrom } from "../../src/errors/stored-error.ts";
 import { headlineOf, messageOf } from "../../src/errors/thrown.ts";
@@ -63,8 +63,8 @@ const errors = fc.constantFrom<(text: string) => unknown>(
   (text) => ({ detail: { lines: [text] } }),
 );
 
-it("the text of an error has no planted secret", () => {
-  fc.assert(
+it("the text of an error has no planted secret", async () => {
+  await fc.assert(
     fc.property(secrets, texts, errors, (secret, textOf, errorOf) => {
       const error = errorOf(textOf(secret));
       expect(messageOf(error) + headlineOf(error).message).not.toContain(secret);
@@ -80,7 +80,7 @@ it("an error keeps its ordinary fields on every path, and no planted secret", as
     sqliteStore(":memory:", { now }),
   );
   await fc.assert(
-    fc.asyncProperty(stores, secrets, texts, async (make, secret, textOf) => {
+    fc.property(stores, secrets, texts, async (make, secret, textOf) => {
       const text = textOf(secret);
       const fields = { ...ORDINARY, missingHeaders: ["x-request-id"], max_tokens: 4096 };
       const hidden = {

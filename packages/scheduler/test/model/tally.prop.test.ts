@@ -1,10 +1,10 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { activityOf, addDuration, emptyTally } from "../../src/model/tally.ts";
 
-it("a percentile is within 5% of the true one, however processes share the attempts", () => {
+it("a percentile is within 5% of the true one, however processes share the attempts", async () => {
   const durations = fc.array(fc.integer({ min: 1, max: 1e9 }), { minLength: 1, maxLength: 40 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(durations, { minLength: 1 }), (processes) => {
       const tallies = processes.map((own) => {
         const tally = emptyTally();

@@ -1,5 +1,5 @@
 import { runInNewContext } from "node:vm";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { messageOf } from "../../src/errors/thrown.ts";
 
@@ -69,14 +69,14 @@ it("the stored message omits an HTTP client's request and headers", () => {
   }
 });
 
-it("any thrown value gives storable text of at most 4 KiB", () => {
+it("any thrown value gives storable text of at most 4 KiB", async () => {
   const value = fc.anything({ stringUnit: "binary", withNullPrototype: true, withDate: true });
   const error = fc.record({
     message: fc.oneof(value, fc.constant(long)),
     cause: value,
     errors: value,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(value, error), (thrown) => {
       const message = messageOf(thrown);
       expect(Buffer.byteLength(message)).toBeLessThanOrEqual(4096);

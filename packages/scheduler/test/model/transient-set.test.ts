@@ -1,12 +1,12 @@
 import { GCProfiler, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { transientSet } from "../../src/worker/transient-set.ts";
 
-it("has the members of a Set, in the same order", () => {
+it("has the members of a Set, in the same order", async () => {
   const steps = fc.array(fc.tuple(fc.constantFrom("add", "delete"), fc.nat(9)), { minLength: 30 });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (changes) => {
       const [actual, expected] = [transientSet<number>(), new Set<number>()];
       for (const [method, member] of changes) {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import type { HandlerContext } from "../../src/index.ts";
 import { createTestScheduler } from "../../src/testing.ts";
@@ -102,7 +102,7 @@ it.each(["input", "result", "step", "message", "child's input", "child's result"
   "as a %s, a value comes back equal or is refused with its path",
   (way) =>
     fc.assert(
-      fc.asyncProperty(value, async ({ given, wanted, refusedAt }) => {
+      fc.property(value, async ({ given, wanted, refusedAt }) => {
         if (refusedAt === undefined) {
           const arrived = await carry(way, given);
           expect(arrived.length).toBeGreaterThan(0);

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { createScheduler, type HandlerContext, type Store } from "../../src/index.ts";
 import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
@@ -157,7 +157,7 @@ const CASES = POLICIES.flatMap((policy) => [
 it.each(CASES)(
   "%s on %s: no run overlaps against the policy, none repeats, and no edit drops one (D2a, D7, D11)",
   async (policy, store, numRuns) => {
-    const law = fc.asyncProperty(scenarios, async (scenario) => {
+    const law = fc.property(scenarios, async (scenario) => {
       const [storeOf, remove] = STORES[store]();
       const { works, starts, owed, rows } = await play(scenario, policy, storeOf).finally(remove);
 

@@ -1,10 +1,10 @@
 import { metrics, trace } from "@opentelemetry/api";
 import { AggregationTemporality, MeterProvider, MetricReader } from "@opentelemetry/sdk-metrics";
 import {
-  BasicTracerProvider,
   InMemorySpanExporter,
   SimpleSpanProcessor,
-} from "@opentelemetry/sdk-trace-base";
+  TracerProvider,
+} from "@opentelemetry/sdk-trace";
 import { onTestFinished } from "vitest";
 
 class Reader extends MetricReader {
@@ -16,8 +16,8 @@ class Reader extends MetricReader {
 export function installSdk(temporality = AggregationTemporality.CUMULATIVE) {
   const exporter = new InMemorySpanExporter();
   const reader = new Reader({ aggregationTemporalitySelector: () => temporality });
-  const spanProcessors = [new SimpleSpanProcessor(exporter)];
-  trace.setGlobalTracerProvider(new BasicTracerProvider({ spanProcessors }));
+  const spanProcessors = [new SimpleSpanProcessor({ exporter })];
+  trace.setGlobalTracerProvider(new TracerProvider({ spanProcessors }));
   metrics.setGlobalMeterProvider(new MeterProvider({ readers: [reader] }));
   onTestFinished(() => {
     for (const api of [trace, metrics]) api.disable();

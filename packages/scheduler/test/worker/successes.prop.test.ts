@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { recordOfJob } from "../../src/jobs/enqueue.ts";
 import { endOf } from "../../src/jobs/transitions.ts";
@@ -17,8 +17,8 @@ const policy = fc.record({
 });
 const instant = fc.integer({ min: 1, max: 10_000 });
 
-it("a first success is stored and reported exactly as the state machine would", () => {
-  fc.assert(
+it("a first success is stored and reported exactly as the state machine would", async () => {
+  await fc.assert(
     fc.property(policy, instant, instant, instant, (fields, createdAt, claimedAt, at) => {
       const runtime = runtimeOf({ store: memoryStore(() => createdAt) });
       const created = recordOfJob(runtime, { work: "a", ...fields }, "default");

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, it } from "vitest";
 import { isBun } from "../../support/runtime.ts";
 import { type Deploy, type Execution, execute } from "./execute.ts";
@@ -30,7 +30,7 @@ export function handlerLaw(
   const check = async (arbitrary: fc.Arbitrary<Program>, runs: number): Promise<void> => {
     const deploy = newDeploy();
     const supported = isBun ? arbitrary.filter(awaitsOnlyCalls) : arbitrary;
-    const property = fc.asyncProperty(supported.map(printable), async ({ program }) => {
+    const property = fc.property(supported.map(printable), async ({ program }) => {
       const allowed = allowedHistories(program);
       fc.pre(allowed !== undefined);
       const actual = await execute(program, deploy);
@@ -39,7 +39,11 @@ export function handlerLaw(
         throw new Error(explain(actual, allowed));
       }
     });
-    await fc.assert(property, { numRuns: runs, includeErrorInReport: true });
+    await fc.assert(property, {
+      numRuns: runs,
+      noDefaultPlugins: true,
+      plugins: [fc.defaultReporter({ includeErrorInReport: true })],
+    });
   };
   describe(`a generated handler on ${name}`, { timeout }, () => {
     it("gives the outcomes that its program defines", () => check(programs, numRuns));

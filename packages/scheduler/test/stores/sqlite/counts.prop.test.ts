@@ -1,5 +1,5 @@
 import { DatabaseSync } from "node:sqlite";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { migrationSql } from "../../../src/sqlite.ts";
 import { SQLITE_DIALECT } from "../../../src/stores/sqlite/dialect.ts";
@@ -32,11 +32,11 @@ const write = fc.oneof(
     .map((where) => `delete from mesh_job_counts where ${where}`),
 );
 
-it("the stored counts equal a count of the rows after any writes", () => {
+it("the stored counts equal a count of the rows after any writes", async () => {
   const database = new DatabaseSync(":memory:");
   database.exec(migrationSql());
   const read = (text: string) => database.prepare(`${text} order by 1, 2, 3`).all();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(write, { maxLength: 30, size: "max" }), (writes) => {
       database.exec("delete from mesh_jobs");
       expect(read("select * from mesh_job_counts")).toEqual([]);
