@@ -29,7 +29,7 @@ jobs:
       # Trusted publishing needs npm 11.5.1 or later, which comes with this Node.js.
       - uses: actions/setup-node@v7
         with:
-          node-version: ^24.5.0
+          node-version-file: .node-version
           # A job that may publish must not restore a cache that another job could have written.
           package-manager-cache: false
       - name: Publish to npm's default registry

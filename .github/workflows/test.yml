@@ -25,7 +25,7 @@ jobs:
     # The scripts need root on Debian. The Docker Engine that they start needs privileges, the
     # host's cgroups, and a folder that is not on an overlay file system.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --cgroupns=host --init --shm-size=1g
       volumes: [/tmp]
     steps:
@@ -43,7 +43,6 @@ jobs:
         shell: bash
         run: |
           . .ci/tools
-          provide_node_24
           provide_bun_and_deno
           npm run test:newest
           npm run release:rehearse

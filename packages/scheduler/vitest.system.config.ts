@@ -28,7 +28,7 @@ const SERIAL = [
   "exchange/pages",
 ].map((name) => `system/${name}.test.ts`);
 
-/** Files whose result depends on the version of PostgreSQL or Node.js. */
+/** Files whose result depends on the version of PostgreSQL. */
 const VERSION_DEPENDENT = [
   // Store contracts
   /^system\/(postgres|clocked|dashboard|keys-and-sync|handler-law)\.|contract\./,

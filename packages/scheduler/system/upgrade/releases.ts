@@ -45,7 +45,6 @@ async function bundle(checkout: string, outdir: string, programs: readonly Progr
     bundle: true,
     format: "esm",
     platform: "node",
-    target: "node20",
     packages: "external",
     plugins: [workspacesOf(checkout), inlineSql],
   });
