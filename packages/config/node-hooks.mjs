@@ -1,6 +1,6 @@
-// Module hooks with which Node.js loads our TypeScript as it loads any ES module. Node.js 20 runs
-// them in a thread of their own, and cannot load TypeScript before them.
+// Module hooks with which Node.js loads our TypeScript as it loads any ES module.
 import { readFileSync } from "node:fs";
+import { registerHooks } from "node:module";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { TsconfigCache, transformSync } from "rolldown/utils";
 
@@ -9,19 +9,22 @@ const tsconfigs = new TsconfigCache();
 /** @type {readonly { find: RegExp, replacement: string }[]} */
 let aliases = [];
 
-/** @type {import("node:module").InitializeHook<typeof aliases>} */
-export function initialize(given) {
+/** @param {typeof aliases} given */
+export function register(given) {
   aliases = given;
+  registerHooks({ resolve, load });
 }
 
-/** @type {import("node:module").ResolveHook} */
-export function resolve(specifier, context, next) {
+/** @type {import("node:module").ResolveHookSync} */
+function resolve(specifier, context, next) {
+  // A test that calls `require` asks what a user's program would find.
+  if (context.conditions.includes("require")) return next(specifier, context);
   const url = sourceUrl(specifier, context.parentURL);
   return url === undefined ? next(specifier, context) : { url: url.href, shortCircuit: true };
 }
 
-/** @type {import("node:module").LoadHook} */
-export function load(url, context, next) {
+/** @type {import("node:module").LoadHookSync} */
+function load(url, context, next) {
   if (!url.startsWith("file:") || url.includes("/node_modules/")) return next(url, context);
   const path = fileURLToPath(url);
   if (path.endsWith(".json")) {

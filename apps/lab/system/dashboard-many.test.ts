@@ -26,10 +26,7 @@ inChromium("the dashboard with ten thousand schedules", () => {
     const browser = await startBrowser();
     onTestFinished(() => browser.close());
     const { page, errors } = await openPage(browser, `${service.url}#/try`);
-    let goOn = (): void => undefined;
-    const isSeen = new Promise<void>((done) => {
-      goOn = done;
-    });
+    const { promise: isSeen, resolve: goOn } = Promise.withResolvers<void>();
     await page.route(/\/api\/schedules\?.*after=/, async (route) => {
       await isSeen;
       await route.continue();

@@ -94,6 +94,6 @@ function start(command: string, cwd: string, env: NodeJS.ProcessEnv) {
 
 /** Matches the whole text, in which `…` stands for any part of a line. */
 function patternOf(text: string): RegExp {
-  const escaped = text.trimEnd().replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
+  const escaped = RegExp.escape(text.trimEnd());
   return new RegExp(`^${escaped.replaceAll("…", ".+")}\\s*$`);
 }

@@ -207,7 +207,5 @@ function extend(before: Interval | undefined, group: readonly number[], limit: n
 }
 
 function groupBy(instants: readonly number[], keyOf: (at: number) => string) {
-  const groups = new Map<string, number[]>();
-  for (const at of instants) groups.set(keyOf(at), [...(groups.get(keyOf(at)) ?? []), at]);
-  return [...groups];
+  return [...Map.groupBy(instants, keyOf)];
 }

@@ -82,8 +82,9 @@ function* mistakesIn(
     if (ms !== undefined) {
       yield mistake("a Date", new Date(ms), "same");
       yield mistake("an invalid Date", new Date(Number.NaN), "same");
-      yield mistake("a Temporal.Instant", new TemporalValue(ms, ""), "same");
-      yield mistake("a Temporal.ZonedDateTime", new TemporalValue(ms, "[UTC]"), "same");
+      const instant = Temporal.Instant.fromEpochMilliseconds(ms);
+      yield mistake("a Temporal.Instant", instant, "same");
+      yield mistake("a Temporal.ZonedDateTime", instant.toZonedDateTimeISO("UTC"), "same");
       yield mistake("an ISO string", new Date(ms).toISOString(), "same");
       if (value === ms) yield mistake("a string of digits", String(ms), "same");
       yield mistake("NaN", Number.NaN, "same");
@@ -193,33 +194,6 @@ function instantIn(value: unknown): number | undefined {
 
 function isData(value: unknown): value is Data {
   return Array.isArray(value) || value?.constructor === Object;
-}
-
-/** Node.js 20 has no Temporal. Like its values, this has no own fields and refuses arithmetic. */
-class TemporalValue {
-  readonly #ms: number;
-  readonly #zone: string;
-
-  constructor(ms: number, zone: string) {
-    this.#ms = ms;
-    this.#zone = zone;
-  }
-
-  get epochMilliseconds(): number {
-    return this.#ms;
-  }
-
-  toString(): string {
-    return new Date(this.#ms).toISOString() + this.#zone;
-  }
-
-  toJSON(): string {
-    return this.toString();
-  }
-
-  valueOf(): never {
-    throw new TypeError("do not use valueOf");
-  }
 }
 
 it.each([1.8e12, new Date(1.8e12), "2027-01-01"])("%j in place of options is refused", (at) => {

@@ -77,12 +77,5 @@ function positionsByValue(
   nodes: readonly NodeState[],
   key: string,
 ): ReadonlyMap<string | undefined, readonly number[]> {
-  const byValue = new Map<string | undefined, number[]>();
-  for (const [position, node] of nodes.entries()) {
-    const value = labelOf(node, key);
-    const positions = byValue.get(value);
-    if (positions === undefined) byValue.set(value, [position]);
-    else positions.push(position);
-  }
-  return byValue;
+  return Map.groupBy(nodes.keys(), (position) => labelOf(nodes[position] as NodeState, key));
 }

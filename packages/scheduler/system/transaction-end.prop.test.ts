@@ -56,10 +56,7 @@ beforeAll(async () => {
 afterAll(() => consumer?.remove());
 
 function signal() {
-  let fire = () => {};
-  const fired = new Promise<void>((resolve) => {
-    fire = resolve;
-  });
+  const { promise: fired, resolve: fire } = Promise.withResolvers<void>();
   return { fire, fired };
 }
 

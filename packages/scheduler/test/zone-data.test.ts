@@ -7,7 +7,7 @@ const now = Date.UTC(2027, 0, 1);
 const work = { report() {} };
 const yearly = { name: "yearly", schedule: "0 9 15 2 *", jobTemplate: { work: "report" } };
 
-// The rules of these zones changed after the release of the tz database that Node.js 20 has.
+// The rules of these zones changed after release 2025c of the tz database.
 it.each([
   ["America/Vancouver", "2027-02-15T16:00Z"],
   ["America/Edmonton", "2027-02-15T15:00Z"],

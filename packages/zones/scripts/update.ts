@@ -1,4 +1,4 @@
-// Rewrites the bundled tz database, with Node.js 24: `node scripts/update.ts /usr/share/zoneinfo`.
+// Rewrites the bundled tz database: `node scripts/update.ts /usr/share/zoneinfo`.
 import { writeFileSync } from "node:fs";
 import { brotliCompressSync } from "node:zlib";
 import { readZoneFolder } from "../src/zone-folder.ts";

@@ -12,10 +12,7 @@ async function consume(): Promise<void> {
   assert.equal(next?.toISOString(), "2026-10-13T07:00:00.000Z");
   assert.equal(parseManifestYaml("name: hello\nimage: busybox:1.36").manifest?.kind, "Job");
 
-  let receive: (input: unknown) => void;
-  const received = new Promise((resolve) => {
-    receive = resolve;
-  });
+  const { promise: received, resolve: receive } = Promise.withResolvers();
   const scheduler = createScheduler({
     store: sqliteStore(`${randomUUID()}.db`),
     authorize: () => true,

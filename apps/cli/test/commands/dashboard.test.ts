@@ -136,10 +136,7 @@ describe("mesh dashboard on a SQLite file", () => {
       const service = createScheduler({ store: sqliteStore(file, { driver: DatabaseSync }) });
       await service.enqueue({ work: "mail", id: "first" });
       await service.stop();
-      let printed = (_line: string) => {};
-      const line = new Promise<string>((resolve) => {
-        printed = resolve;
-      });
+      const { promise: line, resolve: printed } = Promise.withResolvers<string>();
       const responses = line.then(async (text) => {
         const { url, database, token } = JSON.parse(text);
         const job = `${url}api/jobs/first`;
@@ -169,10 +166,7 @@ describe("mesh dashboard on a SQLite file", () => {
     const service = createScheduler({ store: sqliteStore(file, { driver: DatabaseSync }) });
     await service.enqueue({ work: "pay", id: "a", input: { password: "s3cret", token: "ETH" } });
     await service.stop();
-    let printed = (_line: string) => {};
-    const line = new Promise<string>((resolve) => {
-      printed = resolve;
-    });
+    const { promise: line, resolve: printed } = Promise.withResolvers<string>();
     const responses = line.then(async (text) => {
       const link = new URL(text.replace(/^dashboard:? +/, ""));
       const token = link.searchParams.get("token") ?? "mine";

@@ -54,12 +54,6 @@ export function foldSchedules(
 export const foldUidOf = (row: { readonly namespace: string; readonly name: string }): string =>
   `keys of ${row.namespace}/${row.name}`;
 
-export function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): Map<string, Some<T>> {
-  const groups = new Map<string, [T, ...T[]]>();
-  for (const item of items) {
-    const key = keyOf(item);
-    if (groups.has(key)) groups.get(key)?.push(item);
-    else groups.set(key, [item]);
-  }
-  return groups;
-}
+/** `Map.groupBy`, with a type that says that no group is empty. */
+export const groupBy = <T>(items: readonly T[], keyOf: (item: T) => string) =>
+  Map.groupBy(items, keyOf) as Map<string, [T, ...T[]]>;

@@ -3,7 +3,7 @@ import { useMemo } from "preact/hooks";
 import { useNow } from "../api/connection.ts";
 import { type ListedSchedule, useContainers } from "../api/containers.ts";
 import { useData } from "../api/data.ts";
-import { foldUidOf, groupBy } from "../api/folds.ts";
+import { foldUidOf } from "../api/folds.ts";
 import { withParam } from "../api/route.ts";
 import { resume, suspend, suspendAll } from "../api/schedule-actions.ts";
 import { idOf, labelOf } from "../api/schedule-names.ts";
@@ -46,8 +46,10 @@ export function SchedulesView(props: {
   const [range, , spanAt] = RANGES.find(([name]) => name === params.get("range")) ?? RANGES[0];
   const change = (name: string, value: string): void => onParams(withParam(params, name, value));
   const { value: attention } = useData<readonly Attention[]>("attention");
-  const inTrouble = groupBy(attention ?? [], ({ namespace, schedule, node, module, container }) =>
-    container === undefined ? `${namespace}/${schedule}` : `${node}/${module}/${container}`,
+  const inTrouble = Map.groupBy(
+    attention ?? [],
+    ({ namespace, schedule, node, module, container }) =>
+      container === undefined ? `${namespace}/${schedule}` : `${node}/${module}/${container}`,
   );
   const unlisted = new Set(
     attention?.flatMap(({ namespace, scheduleName: name = "", hasUnlistedKeys }) =>

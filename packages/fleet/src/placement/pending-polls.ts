@@ -35,14 +35,7 @@ export function createPendingPolls(fleet: Fleet, wake: () => void): PendingPolls
       const nodes = [...polling.values()].map(({ node }) => node);
       if (nodes.length === 0) return undefined;
       const { jobs, nextAt } = await place(nodes);
-      const byNode = new Map<string, StoredJob[]>();
-      for (const job of jobs) {
-        const { worker = "" } = job;
-        const own = byNode.get(worker) ?? [];
-        own.push(job);
-        byNode.set(worker, own);
-      }
-      for (const [name, own] of byNode) {
+      for (const [name, own] of Map.groupBy(jobs, ({ worker = "" }) => worker)) {
         const one = polling.get(name);
         // The poll has ended meanwhile, so release its Jobs for other nodes.
         if (one === undefined) await fleet.scheduler.assignments.release(own);

@@ -29,7 +29,7 @@ export function wants(
 ): boolean {
   const isAmong = (patterns: readonly string[] | undefined, name: string): boolean =>
     patterns?.some((pattern) => {
-      const parts = pattern.split("*").map((part) => part.replace(/[\\^$.|?+()[\]{}]/g, "\\$&"));
+      const parts = pattern.split("*").map((part) => RegExp.escape(part));
       return new RegExp(`^${parts.join(".*")}$`).test(name);
     }) ?? true;
   return (

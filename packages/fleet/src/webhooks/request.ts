@@ -43,29 +43,25 @@ export async function request(
   statusOf = async ({ status }: Response): Promise<number> => status,
   pauseOf?: (response: Response) => number | undefined,
 ): Promise<Failure | undefined> {
-  // On Node 20, a timeout signal that only `AbortSignal.any` refers to can be garbage collected
-  // before it fires. A timer holds this controller strongly.
   const controller = new AbortController();
   const abort = (): void => controller.abort();
   const timer = setTimeout(abort, timeoutMs);
-  stopping.addEventListener("abort", abort);
+  const signal = AbortSignal.any([stopping, controller.signal]);
   try {
-    stopping.throwIfAborted();
     const response = await fetch(url, {
       headers: USER_AGENT,
       ...init,
       redirect: "manual",
-      signal: controller.signal,
+      signal,
     });
     const status = await statusOf(response);
     if (status >= 200 && status < 300) return undefined;
     return { reason: `it returned HTTP ${status}`, status, retryAfterMs: pauseOf?.(response) };
   } catch (error) {
-    if (controller.signal.aborted) return { reason: `it timed out after ${timeoutMs / 1000} s` };
+    if (signal.aborted) return { reason: `it timed out after ${timeoutMs / 1000} s` };
     return { reason: `the request failed (${errorCode(error as Error)})` };
   } finally {
     clearTimeout(timer);
-    stopping.removeEventListener("abort", abort);
     // Closes the connection of a response that has not ended.
     abort();
   }

@@ -123,10 +123,7 @@ function createEnd(log: Log): End {
   const ending = new AbortController();
   // Everything that waits listens for the end, so there is no usual number of listeners.
   setMaxListeners(0, intake.signal, ending.signal);
-  let onFailed: (error: unknown) => void = () => undefined;
-  const failed = new Promise<unknown>((resolve) => {
-    onFailed = resolve;
-  });
+  const { promise: failed, resolve: onFailed } = Promise.withResolvers<unknown>();
   const stop = (): void => {
     intake.abort();
     ending.abort();

@@ -21,7 +21,7 @@ export function maskSecretValues(
   const patterns = [...names.keys()]
     .sort((a, b) => b.length - a.length)
     .map((form) => {
-      const literal = form.replace(/\W/g, "\\$&");
+      const literal = RegExp.escape(form);
       return form.length < LEAST_INNER_LENGTH ? `(?<!\\w)${literal}(?!\\w)` : literal;
     });
   return message.replace(new RegExp(patterns.join("|"), "g"), (form) => `$${names.get(form)}`);

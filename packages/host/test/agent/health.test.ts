@@ -16,10 +16,7 @@ const unhealthy = (world: World) => world.server.lastStatus()?.unhealthy;
 
 /** Holds these calls of the engine until the returned function is called. */
 function freeze({ engine }: World, ...calls: ("list" | "create" | "start" | "inspect")[]) {
-  let thaw = (): void => undefined;
-  const thawed = new Promise<void>((resolve) => {
-    thaw = resolve;
-  });
+  const { promise: thawed, resolve: thaw } = Promise.withResolvers<void>();
   for (const name of calls) {
     const call = engine[name] as (argument: unknown) => Promise<unknown>;
     Object.assign(engine, { [name]: (argument: unknown) => thawed.then(() => call(argument)) });

@@ -13,10 +13,7 @@ import {
 /** A world whose engine never comes to an end with pulling an image, until it is let go. */
 function stuckWorld() {
   const world = createWorld({ behave: () => ({}) });
-  let letGo = (): void => undefined;
-  const stuck = new Promise<void>((resolve) => {
-    letGo = resolve;
-  });
+  const { promise: stuck, resolve: letGo } = Promise.withResolvers<void>();
   const pull = world.engine.ensureImage;
   let isStuck = true;
   Object.assign(world.engine, {

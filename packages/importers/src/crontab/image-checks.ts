@@ -91,7 +91,7 @@ export function checkInImage(line: CronCommand, context: ImageContext, draft: Dr
 }
 
 /** The path as a pattern that ends with its word. */
-const escaped = (path: string): string => `${path.replace(/[.+]/g, "\\$&")}(?![^\\s;&|)])`;
+const escaped = (path: string): string => `${RegExp.escape(path)}(?![^\\s;&|)])`;
 
 /** The line with the values of its settings in place of their variables. */
 export function withSettings({

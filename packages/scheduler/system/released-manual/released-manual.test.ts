@@ -185,7 +185,7 @@ async function followTutorial(): Promise<void> {
     write(project, fileOf(example), example.code.replaceAll("3000", PORT));
   }
   for (const { code, output = "" } of tutorialSteps) {
-    const escaped = output.trimEnd().replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
+    const escaped = RegExp.escape(output.trimEnd());
     const shown = new RegExp(`^${escaped.replaceAll("…", ".+")}\\s*$`);
     const name = /(\S+)\.ts$/m.exec(code)?.[1];
     if (name) await project.compile(`${folder}/${name}.ts`, `${folder}/${name}.mjs`);

@@ -211,10 +211,7 @@ export function releasedSharedQueuesContract(released: ReleasedStore) {
   });
 
   it("two workers fill each limit and no more, and run every Job and hook once", async () => {
-    let openGate = () => {};
-    const gate = new Promise<void>((resolve) => {
-      openGate = resolve;
-    });
+    const { promise: gate, resolve: openGate } = Promise.withResolvers<void>();
     const offsetMs = at("11:50") - Date.now();
     const { connect, attempts, peaks, hooks, problems } = await setUp(
       () => Date.now() + offsetMs,

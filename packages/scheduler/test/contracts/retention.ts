@@ -88,10 +88,7 @@ export function retentionContract(name: string, make: MakeStore): void {
       await addExpiring(300);
       await store.insertJobs([waiting("late", { activeDeadlineSeconds: 5 })]);
       clock.now += 5_000;
-      let resume = (): void => undefined;
-      const resumed = new Promise<void>((resolve) => {
-        resume = resolve;
-      });
+      const { promise: resumed, resolve: resume } = Promise.withResolvers<void>();
       const deleteExpired: InternalStore["deleteExpired"] = (query) =>
         resumed.then(() => store.deleteExpired(query));
       const scheduler = createScheduler({

@@ -125,10 +125,7 @@ describe("the API", () => {
   });
 
   it("cancels the stream of a client that disconnects before the response", async () => {
-    let cancelled = (): void => undefined;
-    const isCancelled = new Promise<void>((done) => {
-      cancelled = done;
-    });
+    const { promise: isCancelled, resolve: cancelled } = Promise.withResolvers<void>();
     const serve = toExpress(async () => {
       await once(outgoing, "close");
       return new Response(new ReadableStream({ cancel: cancelled }));
