@@ -13,7 +13,7 @@ import { freePort } from "../src/service-process.ts";
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 const page = readFileSync(join(root, "docs/library/tutorial.md"), "utf8");
 const BLOCK = /^```(\w+)\n(.*?)^```\n(?:\n```text\n(.*?)^```\n)?/gms;
-const SERVICE = /^npx tsx (web|worker)\.ts$/m;
+const SERVICE = /^node (web|worker)\.ts$/m;
 const WAIT = { timeout: 60_000 };
 
 it("the tutorial works as written", async () => {
@@ -81,7 +81,7 @@ function start(command: string, cwd: string, env: NodeJS.ProcessEnv) {
   const child = spawn("sh", ["-c", line], { cwd, env, detached: true, stdio: "pipe" });
   const exit = once(child, "close").then(([code]) => code);
   onTestFinished(async () => {
-    // tsx runs the program in a second process.
+    // The whole group, because a command can start further processes.
     if (child.exitCode === null && !child.signalCode) process.kill(-Number(child.pid), "SIGKILL");
     await exit;
   });
