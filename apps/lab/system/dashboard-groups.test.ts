@@ -1,6 +1,5 @@
 import { createScheduler, defineWork } from "@mesh/scheduler";
 import { sqliteStore } from "@mesh/scheduler/sqlite";
-import type { Overview } from "@mesh/views";
 import type { Page } from "playwright-core";
 import { expect, it, onTestFinished } from "vitest";
 import { doAction, expectAccessible, inChromium, waitForText } from "./browser.ts";
@@ -116,7 +115,9 @@ inChromium("the groups and workers in the dashboard", () => {
 
   it("counts lost Jobs apart from running ones", async () => {
     const { page, url } = await open("#/workers");
-    const json: Overview = await (await page.request.get(`${url}api/queue/overview`)).json();
+    const json: { handlers: { work: string }[] } = await (
+      await page.request.get(`${url}api/queue/overview`)
+    ).json();
     const handlers = json.handlers.map((one) => (one.work === "sync" ? { ...one, lost: 2 } : one));
     await page.route("**/queue/overview", (route) =>
       route.fulfill({ json: { ...json, handlers } }),

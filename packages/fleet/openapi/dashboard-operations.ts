@@ -56,7 +56,9 @@ const SCHEDULES: Operations = {
     response: ref("SchedulePage"),
   },
   "GET /api/schedules/{name}/history": {
-    does: "Lists a page of outcomes, newest first, with the causes of gaps and what can be backfilled",
+    does:
+      "Lists a page of outcomes, newest first, with the causes of gaps " +
+      "and what can be backfilled",
     query: { namespace, scheduleKey, until: instant, cursor: text, limit },
     response: ref("History"),
   },

@@ -206,8 +206,8 @@ export interface JobRow {
   /** When a queued Job is or was due. */
   readonly dueAt?: At | undefined;
   /**
-   * Set if `promote` would end its delay. A list does not read steps, so it also sets this for a Job
-   * that waits for a step after an earlier snooze.
+   * Set if `promote` would end its delay. A list does not read steps, so it also sets this for a
+   * Job that waits for a step after an earlier snooze.
    */
   readonly canPromote?: boolean | undefined;
   /** Replaces `dueAt` while it waits for children or a message: "waiting for 3 children". */

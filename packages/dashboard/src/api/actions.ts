@@ -63,7 +63,7 @@ export function interruption({ message }: Error, done: string): Error {
 
 const NAMES_SHOWN = 10;
 
-/** Lists what a bulk action will touch, for its `scope`. `names` may be only the first of `total`. */
+/** Lists a bulk action's targets, for its `scope`. `names` may be only the first of `total`. */
 export function listNames(names: readonly string[], total: number = names.length): string {
   const more = total - Math.min(names.length, NAMES_SHOWN);
   const rest = more > 0 ? ` and ${formatCount(more)} more` : "";

@@ -87,8 +87,8 @@ export const resume = (rows: readonly Named[], passed?: Occurrences): Action => 
   name: `Resume ${subjectOf(rows)}`,
   will:
     "Scheduling continues with the next occurrence. " +
-    `${passed ? `The ${countOfOccurrences(passed)} ${spanText(passed)}` : "Those during the pause"} ` +
-    "will be skipped unless you catch up, and can be backfilled later.",
+    (passed ? `The ${countOfOccurrences(passed)} ${spanText(passed)}` : "Those during the pause") +
+    " will be skipped unless you catch up, and can be backfilled later.",
   ...scopeOf(rows),
   fields: [{ name: "catchUp", label: "Catch up, as after an outage", type: "checkbox" }],
   async run({ catchUp }, control) {

@@ -8,7 +8,8 @@ export function describeWait(wait: WaitRow, now: number, hasJobEnded = false): s
   const verb = isCurrent ? "It is waiting" : "It waited";
   if (wait.failedTry) {
     const { number, message } = wait.failedTry;
-    const failure = `Try ${formatCount(number)} of the step "${label}" failed: ${plainText(message)}`;
+    const reason = plainText(message);
+    const failure = `Try ${formatCount(number)} of the step "${label}" failed: ${reason}`;
     if (until === undefined) return `${failure}. That was its last try.`;
     const isAhead = isCurrent || (!hasJobEnded && Date.parse(until) > now);
     return `${failure}. The next try ${isAhead ? "is" : "was"} due at ${time(until)}.`;

@@ -109,7 +109,7 @@ export function Filters({
   );
 }
 
-/** A condition that only a link can set, with a button that removes it; nothing if it is not set. */
+/** A condition that only a link can set, with a button that removes it; nothing if it is unset. */
 function Condition(
   props: FilterProps & {
     readonly field: JobFilterField;
