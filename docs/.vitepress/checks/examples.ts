@@ -34,9 +34,9 @@ function compile(files: ReadonlyMap<string, Example>): string[] {
   const program = ts.createProgram([...files.keys()], {
     strict: true,
     skipLibCheck: true,
-    target: ts.ScriptTarget.ES2023,
+    target: ts.ScriptTarget.ES2025,
     module: ts.ModuleKind.NodeNext,
-    lib: ["lib.es2023.d.ts"],
+    lib: ["lib.es2025.d.ts"],
     types: ["node"],
   });
   const diagnostics = ts.getPreEmitDiagnostics(program);

@@ -57,7 +57,7 @@ export type Fetch = (
     method: string;
     headers: Record<string, string>;
     body?: string;
-    // biome-ignore lint/suspicious/noExplicitAny: AbortSignal is the platform's, not ES2023's
+    // biome-ignore lint/suspicious/noExplicitAny: AbortSignal is the platform's, not ES2025's
     signal?: any;
   },
 ) => Promise<{ status: number; text(): Promise<string> }>;

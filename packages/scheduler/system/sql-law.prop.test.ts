@@ -255,7 +255,7 @@ it("a call in SQL stores the columns, and is read as the spec, of the same call 
     return { columns, spec, given: given?.toSorted(), facts, hasUid: uid !== undefined };
   };
   const defaults = fc.option(fc.record(policyOf(seconds), { requiredKeys: [] }));
-  const law = fc.asyncProperty(defaults, options, async (defaults, [policy, start]) => {
+  const law = fc.property(defaults, options, async (defaults, [policy, start]) => {
     await admin.query(`delete from ${schema}.handlers`);
     const work = "Mail.send";
     let now = Date.now();

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { freshDatabase } from "./fresh-database.ts";
 import { type Consumer, installPacked } from "./packed.ts";
 
-// The workspace has NestJS 11. This runs `@mesh/nestjs` on the version in `stacks/`.
+// The workspace has NestJS 12. This runs `@mesh/nestjs` on the version in `stacks/`.
 
 const root = join(import.meta.dirname, "../../..");
 const NEST = ["common", "core", "platform-express", "platform-fastify", "testing"].map(
@@ -90,7 +90,7 @@ const COMPILERS: Readonly<Record<string, (source: string, decorators: Decorators
   },
 };
 
-describe.runIf(process.env.MESH_TEST_POSTGRES_URL)("@mesh/nestjs beside a later NestJS", () => {
+describe.runIf(process.env.MESH_TEST_POSTGRES_URL)("@mesh/nestjs beside another NestJS", () => {
   beforeAll(async () => {
     consumer = await installPacked([...NEST, ...OTHERS], ["nestjs"]);
   }, 600_000);

@@ -1,8 +1,7 @@
 // The tools of users' own tests: fast-check, and the fake timers of node:test and Sinon.
 import { execFile } from "node:child_process";
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { createRequire } from "node:module";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { promisify } from "node:util";
 import ts from "typescript";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
@@ -16,7 +15,7 @@ const at = (...path: readonly string[]) => join(consumer.folder, ...path);
 const fixture = (file: string) => new URL(`stacks/${file}`, import.meta.url);
 
 beforeAll(async () => {
-  const tools = ["fast-check", "fast-check-3", "sinon"];
+  const tools = ["fast-check", "fast-check-3", "fast-check-4", "sinon"];
   consumer = await installPacked(tools, ["declaration"]);
   cpSync(fixture("mock-timers.mjs"), at("mock-timers.mjs"));
 }, 600_000);
@@ -33,11 +32,9 @@ function projectWith(name: string, source: string): string {
   return at(name);
 }
 
-const ownFastCheck = dirname(createRequire(import.meta.url).resolve("fast-check/package.json"));
-
 describe.each([
   { name: "3.10", source: () => at("node_modules/fast-check-3") },
-  { name: "4", source: () => ownFastCheck },
+  { name: "4", source: () => at("node_modules/fast-check-4") },
   { name: "5 or later", source: () => at("node_modules/fast-check") },
 ])("with fast-check $name", ({ name, source }) => {
   let cwd: string;
