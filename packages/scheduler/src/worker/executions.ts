@@ -81,27 +81,24 @@ export function startExecution(
   worker.countStarted += 1;
   worker.progressAt = startedAt;
   worker.runtime.recorder?.started(record);
-  if (spec.activeDeadlineSeconds || spec.attemptDeadlineSeconds) watchDeadline(worker, execution);
+  if (spec.activeDeadlineSeconds || spec.attemptDeadlineSeconds) watchDeadline(execution);
   execute(worker.handlers.get(record.work) as Handler, execution);
   return execution;
 }
 
-export function onHandlerEnd(
-  worker: WorkerState,
-  execution: ActiveExecution,
-  ending: AttemptEnding,
-): void {
-  if (!hasEnded(execution)) finish(worker, execution, ending);
+export function onHandlerEnd(execution: ActiveExecution, ending: AttemptEnding): void {
+  if (!hasEnded(execution)) finish(execution, ending);
   // The handler was abandoned, and has ended after all. An error in storing the late result is
   // ignored, because the retry does the work.
-  else reportLate(worker, execution, ending).catch(() => undefined);
+  else reportLate(execution, ending).catch(() => undefined);
 }
 
 /**
  * Ends the execution. The slot and the lease are kept while the `onError` hook runs, so that the
  * retry cannot start before the hook returns.
  */
-function finish(worker: WorkerState, execution: ActiveExecution, ending: AttemptEnding): void {
+function finish(execution: ActiveExecution, ending: AttemptEnding): void {
+  const { worker } = execution;
   execution.stage = "awaitingHook";
   execution.ending = ending;
   clearTimers(execution);
@@ -111,11 +108,8 @@ function finish(worker: WorkerState, execution: ActiveExecution, ending: Attempt
   recordExecution(worker.pace, { queue: name, spec: execution.record.spec }, durationMs);
   worker.runtime.recorder?.ended(execution.record, durationMs);
   const hook = execution.isReleased ? undefined : callOnError(worker.runtime, execution, ending);
-  if (hook === undefined) vacateWhenReady(worker, execution, ending);
-  else
-    void awaitHook(worker, execution, ending, hook).then(() =>
-      vacateWhenReady(worker, execution, ending),
-    );
+  if (hook === undefined) vacateWhenReady(execution, ending);
+  else void awaitHook(execution, ending, hook).then(() => vacateWhenReady(execution, ending));
 }
 
 /**
@@ -129,11 +123,11 @@ const DEADLINE_MARGIN_MS = 500;
  * pass its deadline, or its retry could no longer start before the Job's deadline.
  */
 function awaitHook(
-  worker: WorkerState,
   execution: ActiveExecution,
   ending: AttemptEnding,
   hook: Promise<void>,
 ): Promise<void> {
+  const { worker } = execution;
   const now = worker.runtime.store.now();
   const state = readJob(execution.record);
   const { endsAt } = attemptLimits(state.job, currentTask(state).startedAt ?? now);
@@ -150,29 +144,25 @@ function awaitHook(
  * Calls `vacate`, but first waits for a running request for successors (Jobs reserved to take over
  * this queue's slots) if the queue has none in hand.
  */
-function vacateWhenReady(
-  worker: WorkerState,
-  execution: ActiveExecution,
-  ending: AttemptEnding,
-): void {
+function vacateWhenReady(execution: ActiveExecution, ending: AttemptEnding): void {
   execution.stage = "awaitingSuccessor";
-  const { jobs, awaiting } = queueOf(worker.queues, execution.record).successors;
-  if (awaiting !== undefined && jobs.length === 0)
-    awaiting.push(() => vacate(worker, execution, ending));
-  else vacate(worker, execution, ending);
+  const { jobs, awaiting } = queueOf(execution.worker.queues, execution.record).successors;
+  if (awaiting !== undefined && jobs.length === 0) awaiting.push(() => vacate(execution, ending));
+  else vacate(execution, ending);
 }
 
 /**
  * Frees the slot or starts the queue's next reserved Job in it, and stores the execution's result.
  */
-function vacate(worker: WorkerState, execution: ActiveExecution, ending: AttemptEnding): void {
+function vacate(execution: ActiveExecution, ending: AttemptEnding): void {
+  const { worker } = execution;
   const queue = queueOf(worker.queues, execution.record);
   queue.successors.slots = queue.running;
   const catchesUp = needsCatchUp(worker, execution, ending);
   if (!catchesUp) worker.busy -= 1;
   queue.running -= 1;
   const hasSuccessors = queue.successors.jobs.length > 0;
-  const isCovering = hasSuccessors && !catchesUp && mayHandOver(worker, execution, ending);
+  const isCovering = hasSuccessors && !catchesUp && mayHandOver(execution, ending);
   if (hasSuccessors && !isCovering) releaseSuccessors(worker, queue);
   const successor = isCovering ? takeSuccessor(worker, queue) : undefined;
   execution.stage = "storing";
@@ -185,9 +175,9 @@ function vacate(worker: WorkerState, execution: ActiveExecution, ending: Attempt
     execution.successor = next;
     worker.startedSuccessors.push(next);
   }
-  if (catchesUp) void storeAndCatchUp(worker, execution, ending);
-  else if (isFirstSuccess(execution, ending)) storeFirstSuccess(worker, execution, ending);
-  else void storeEnding(worker, execution, ending);
+  if (catchesUp) void storeAndCatchUp(execution, ending);
+  else if (isFirstSuccess(execution, ending)) storeFirstSuccess(execution, ending);
+  else void storeEnding(execution, ending);
   // The next execution can start while this ending is stored.
   worker.onFreeSlot();
 }
@@ -202,11 +192,8 @@ const isFirstSuccess = (
  * The fast path for the common case, a Job that succeeds at its first attempt. It writes plain
  * columns without building the Job's state, which `replayJob` can derive from them.
  */
-function storeFirstSuccess(
-  worker: WorkerState,
-  execution: ActiveExecution,
-  ending: AttemptEnding,
-): void {
+function storeFirstSuccess(execution: ActiveExecution, ending: AttemptEnding): void {
+  const { worker } = execution;
   const { store, retention, emit } = worker.runtime;
   const { record, spec } = execution;
   const keepSeconds = ttlSecondsOf(spec, "succeeded") ?? keepSecondsOf(retention, "succeeded");
@@ -216,10 +203,10 @@ function storeFirstSuccess(
     write,
     kind: execution.successor ? "handover" : "end",
     settle(isStored) {
-      if (!isStored) return void storeEnding(worker, execution, ending, false);
+      if (!isStored) return void storeEnding(execution, ending, false);
       execution.stored = write.next;
       emit(firstSuccessEvent(record, at));
-      forget(worker, execution);
+      forget(execution);
     },
   });
 }
@@ -230,50 +217,44 @@ function storeFirstSuccess(
  * failed.
  */
 async function storeEnding(
-  worker: WorkerState,
   execution: ActiveExecution,
   ending: AttemptEnding,
   triesExchange = true,
 ): Promise<void> {
+  const { worker } = execution;
   const mayExchange = triesExchange && !isCutShort(execution) && !execution.isReleased;
-  if (mayExchange && (await reportInExchange(worker, execution, ending))) {
-    return forget(worker, execution);
+  if (mayExchange && (await reportInExchange(execution, ending))) {
+    return forget(execution);
   }
-  await storeAlone(worker, execution, ending);
-  forget(worker, execution);
+  await storeAlone(execution, ending);
+  forget(execution);
   // The execution counted against the queue's limit until this write, so claim for the queue again.
   const queue = queueOf(worker.queues, execution.record);
   if (queue.report?.isLimited) worker.wakeQueue(queue.name);
 }
 
 /** Stores how an execution ended, and frees its slot once its effects on other Jobs are stored. */
-async function storeAndCatchUp(
-  worker: WorkerState,
-  execution: ActiveExecution,
-  ending: AttemptEnding,
-): Promise<void> {
-  await storeAlone(worker, execution, ending);
+async function storeAndCatchUp(execution: ActiveExecution, ending: AttemptEnding): Promise<void> {
+  const { worker } = execution;
+  await storeAlone(execution, ending);
   // After an error, the background pass follows the notices, and reports an outage.
   if (!worker.isStopped) await catchUp(worker).catch(() => worker.wakeQueue(execution.record.work));
   worker.busy -= 1;
-  forget(worker, execution);
+  forget(execution);
 }
 
-async function storeAlone(
-  worker: WorkerState,
-  execution: ActiveExecution,
-  ending: AttemptEnding,
-): Promise<void> {
-  if (!isCutShort(execution)) await report(worker, execution, ending);
-  else if (!execution.isReleased) await release(worker, execution);
+async function storeAlone(execution: ActiveExecution, ending: AttemptEnding): Promise<void> {
+  if (!isCutShort(execution)) await report(execution, ending);
+  else if (!execution.isReleased) await release(execution);
 }
 
-function forget(worker: WorkerState, execution: ActiveExecution): void {
+function forget(execution: ActiveExecution): void {
+  const { worker } = execution;
   // Leave the tracing span of a released execution without a stored result to `abortAll`. It ends
   // the span at once if the execution still ran or was interrupted, and otherwise after storing the
   // result.
-  if (!execution.isReleased || execution.stored !== undefined) endSpan(worker, execution);
-  followSuccess(worker, execution);
+  if (!execution.isReleased || execution.stored !== undefined) endSpan(execution);
+  followSuccess(execution);
   worker.running.delete(execution);
   execution.endIsolation?.();
   if (worker.running.size === 0) for (const listener of worker.idleListeners.splice(0)) listener();
@@ -281,14 +262,16 @@ function forget(worker: WorkerState, execution: ActiveExecution): void {
   worker.onStored();
 }
 
-function followSuccess({ runtime, successHooks }: WorkerState, execution: ActiveExecution): void {
+function followSuccess(execution: ActiveExecution): void {
+  const { runtime, successHooks } = execution.worker;
   const hook = execution.isReleased ? undefined : callOnSucceeded(runtime, execution);
   if (hook === undefined) return;
   successHooks.add(hook);
   void hook.then(() => successHooks.delete(hook));
 }
 
-function endSpan({ runtime, clock }: WorkerState, execution: ActiveExecution): void {
+function endSpan(execution: ActiveExecution): void {
+  const { runtime, clock } = execution.worker;
   const { endedAt } = execution;
   const agoMs = (): number => (endedAt === undefined ? 0 : clock.elapsed() - endedAt);
   try {
@@ -299,9 +282,9 @@ function endSpan({ runtime, clock }: WorkerState, execution: ActiveExecution): v
 }
 
 /** Undoes the claim of an interrupted execution, or else records it as lost. */
-async function release(worker: WorkerState, execution: ActiveExecution): Promise<void> {
-  if (!(await releaseClaims(worker, [execution])))
-    await report(worker, execution, { ...LOST, completion: execution.ending?.completion });
+async function release(execution: ActiveExecution): Promise<void> {
+  if (!(await releaseClaims(execution.worker, [execution])))
+    await report(execution, { ...LOST, completion: execution.ending?.completion });
 }
 
 /**
@@ -332,7 +315,8 @@ const abortReasonOf = (cause: AbortCause): Error =>
  * Aborts the handler's signal and starts its grace period. A second call with the same cause does
  * not restart the grace period.
  */
-export function abort(worker: WorkerState, execution: ActiveExecution, cause: AbortCause): void {
+export function abort(execution: ActiveExecution, cause: AbortCause): void {
+  const { worker } = execution;
   if (hasEnded(execution) || execution.isReleased) return;
   if (cause === "stopping" && execution.stage === "failing") return;
   const isFirst = execution.abortReason === undefined;
@@ -342,7 +326,7 @@ export function abort(worker: WorkerState, execution: ActiveExecution, cause: Ab
   execution.cancelGrace?.();
   execution.cancelGrace = worker.clock.after(
     worker.graceMs,
-    () => void endGrace(worker, execution, REASONS[cause].text),
+    () => void endGrace(execution, REASONS[cause].text),
   );
   execution.abortReason ??= abortReasonOf(cause);
   inNeutralContext(() => execution.controller?.abort(execution.abortReason));
@@ -352,20 +336,17 @@ export function abort(worker: WorkerState, execution: ActiveExecution, cause: Ab
  * Reports a handler that still runs after its grace period. A handler cannot be killed, so after a
  * cancellation, deadline or takeover its attempt is ended without it, which frees the slot.
  */
-async function endGrace(
-  worker: WorkerState,
-  execution: ActiveExecution,
-  reason: string,
-): Promise<void> {
+async function endGrace(execution: ActiveExecution, reason: string): Promise<void> {
+  const { worker } = execution;
   const { store, emit } = worker.runtime;
   const message = `${execution.record.id} was asked to stop, because ${reason}, and still runs`;
   emit(jobEvent("job.notStopping", execution.record, { at: store.now(), message }));
   const abandonFor = abandonCauseOf(execution);
   if (abandonFor === undefined) return;
-  if (abandonFor === "cancelled" && (await mustAwaitEnd(worker, execution))) return;
+  if (abandonFor === "cancelled" && (await mustAwaitEnd(execution))) return;
   if (hasEnded(execution) || execution.isReleased) return;
   const graceSeconds = worker.graceMs / 1000;
-  finish(worker, execution, {
+  finish(execution, {
     status: "failed",
     reason: abandonFor === "deadline" ? "deadlineExceeded" : "unknown",
     message: `abandoned: ${reason}, and the handler ignored its signal for ${graceSeconds} s`,
@@ -376,10 +357,8 @@ async function endGrace(
  * Whether a cancelled execution must not be abandoned, because its schedule has the policy
  * `Supersede`, which guarantees that the next run starts only after this handler has returned.
  */
-async function mustAwaitEnd(
-  { runtime }: WorkerState,
-  execution: ActiveExecution,
-): Promise<boolean> {
+async function mustAwaitEnd(execution: ActiveExecution): Promise<boolean> {
+  const { runtime } = execution;
   const { scheduleUid: uid } = execution.record;
   if (uid === undefined) return false;
   try {
@@ -395,7 +374,8 @@ async function mustAwaitEnd(
  * Aborts a running handler at its deadline. If this process dies, another one applies the deadline
  * that is stored with the Job.
  */
-function watchDeadline(worker: WorkerState, execution: ActiveExecution): void {
+function watchDeadline(execution: ActiveExecution): void {
+  const { worker } = execution;
   const { now } = worker.runtime.store;
   const first = readJob(execution.record);
   const { endsAt, maxMs } = attemptLimits(first.job, currentTask(first).startedAt ?? now());
@@ -410,21 +390,21 @@ function watchDeadline(worker: WorkerState, execution: ActiveExecution): void {
     const state = readJob(record);
     const event = { type: "timeReached", at: Math.max(now(), endsAt) } as const;
     const sent = await worker.send({ record, state, event }).catch(() => undefined);
-    const isTakenOver = sent?.record !== undefined && !isSameAttempt(worker, execution, sent);
+    const isTakenOver = sent?.record !== undefined && !isSameAttempt(execution, sent);
     if (sent?.record !== undefined && !isTakenOver) {
       execution.record = sent.record;
     }
-    abort(worker, execution, isTakenOver ? "takenOver" : "deadline");
+    abort(execution, isTakenOver ? "takenOver" : "deadline");
   };
   wait();
 }
 
 /** Whether the Job as it is stored (`now`) is still in the attempt that this worker runs. */
 export function isSameAttempt(
-  worker: WorkerState,
-  { record }: ActiveExecution,
+  execution: ActiveExecution,
   now: { readonly record?: JobRecord | undefined; readonly state: WorkState },
 ): boolean {
+  const { worker, record } = execution;
   const state = readJob(record);
   return (
     now.record?.worker === worker.id &&
@@ -450,7 +430,7 @@ export async function allSettled(worker: WorkerState): Promise<void> {
 /** Aborts all handlers, and releases the Jobs of those that outlast the grace period. */
 export async function abortAll(worker: WorkerState): Promise<void> {
   const { running, graceMs, runtime } = worker;
-  for (const execution of running) abort(worker, execution, "stopping");
+  for (const execution of running) abort(execution, "stopping");
   await waitAtMost(allSettled(worker), graceMs, worker.clock);
   const late = [...running];
   for (const execution of late) {
@@ -461,13 +441,13 @@ export async function abortAll(worker: WorkerState): Promise<void> {
   const open = late.filter((execution) => !hasEnded(execution) || isCutShort(execution));
   const ended = late.filter((execution) => hasEnded(execution) && !isCutShort(execution));
   const ends = ended.map((one) => endOf(one, one.ending as AttemptEnding, runtime.store.now()));
-  for (const execution of open) endSpan(worker, execution);
+  for (const execution of open) endSpan(execution);
   // If these writes fail, other processes reclaim the Jobs when their leases expire.
   const storing = sendEvents(runtime, ends).catch(() => []);
   const [sent] = await Promise.all([storing, releaseClaims(worker, open)]);
   for (const [i, execution] of ended.entries()) {
     noteStored(execution, sent[i]);
     void callOnSucceeded(runtime, execution);
-    endSpan(worker, execution);
+    endSpan(execution);
   }
 }

@@ -98,9 +98,9 @@ export async function renewLeases(worker: WorkerState): Promise<Instant | undefi
       if (isLocked || hasCompletedItself(execution, record)) continue;
     }
     const state = record?.worker === worker.id ? readJob(record) : undefined;
-    if (record === undefined || !state || !isSameAttempt(worker, execution, { record, state })) {
+    if (record === undefined || !state || !isSameAttempt(execution, { record, state })) {
       const isCancelled = record?.status === "cancelled" && execution.record.reservedUntil;
-      abort(worker, execution, isCancelled ? "cancelled" : "takenOver");
+      abort(execution, isCancelled ? "cancelled" : "takenOver");
       continue;
     }
     const task = currentTask(state);
@@ -108,7 +108,7 @@ export async function renewLeases(worker: WorkerState): Promise<Instant | undefi
     if (isTerminalTask(task.actualStatus)) continue;
     execution.record = record;
     if (task.desiredStatus === "running") continue;
-    abort(worker, execution, state.job.status === "cancelled" ? "cancelled" : "deadline");
+    abort(execution, state.job.status === "cancelled" ? "cancelled" : "deadline");
   }
   return retryAt;
 }
@@ -161,7 +161,7 @@ export const CHECKS_PER_LEASE = 20;
 export function abortExpired(worker: WorkerState): void {
   const nextCheckAt = detectBlocking(worker) + worker.leaseMs / CHECKS_PER_LEASE;
   for (const execution of worker.running) {
-    if (execution.leaseEndsAt <= nextCheckAt) abort(worker, execution, "leaseLost");
+    if (execution.leaseEndsAt <= nextCheckAt) abort(execution, "leaseLost");
   }
 }
 

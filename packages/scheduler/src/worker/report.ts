@@ -62,11 +62,10 @@ export function eventSender(runtime: Runtime): WorkerState["send"] {
  * possible or fails: the caller must then use `report`.
  */
 export function reportInExchange(
-  worker: WorkerState,
   execution: ActiveExecution,
   ending: AttemptEnding,
 ): Promise<boolean> | false {
-  const { runtime } = worker;
+  const { worker, runtime } = execution;
   // A handler that completed its Job in its own transaction has changed the row.
   if (ending.completion !== undefined) return false;
   const event = prepareEvent(runtime, endOf(execution, ending, runtime.store.now()));
@@ -86,12 +85,8 @@ export function reportInExchange(
 }
 
 /** Stores how an execution ended, and retries while the store fails. */
-export async function report(
-  worker: WorkerState,
-  execution: ActiveExecution,
-  ending: AttemptEnding,
-): Promise<void> {
-  const { runtime } = worker;
+export async function report(execution: ActiveExecution, ending: AttemptEnding): Promise<void> {
+  const { worker, runtime } = execution;
   const since = runtime.store.now();
   for (let delayMs = 50; !execution.isReleased; delayMs = Math.min(delayMs * 2, 2_000)) {
     try {
@@ -104,18 +99,14 @@ export async function report(
       }
       const sent = await worker.send(endOf(execution, ending, runtime.store.now()));
       noteStored(execution, sent);
-      if (sent?.wasIgnored) await reportLate(worker, execution, ending);
+      if (sent?.wasIgnored) await reportLate(execution, ending);
       return noteSuccess(runtime, execution);
     } catch (error) {
       const waitedMs = runtime.store.now() - since;
       const isLocked = isStoreError(error) && error.code === "locked";
       if (!isLocked || waitedMs >= LOCKED_MS) noteFailure(runtime, execution, error);
       if (waitedMs > (isStoreError(error) ? OUTAGE_MS : worker.leaseMs)) {
-        emitProblem(
-          worker,
-          execution,
-          "finished, but its result could not be stored: it will run again",
-        );
+        emitProblem(execution, "finished, but its result could not be stored: it will run again");
         break;
       }
       await sleep(worker.clock, delayMs);
@@ -129,11 +120,8 @@ export function noteStored(execution: ActiveExecution, sent: Sent | undefined): 
 }
 
 /** Completes the Job if this execution succeeded after its lease or reservation was ended. */
-export async function reportLate(
-  worker: WorkerState,
-  execution: ActiveExecution,
-  ending: AttemptEnding,
-): Promise<void> {
+export async function reportLate(execution: ActiveExecution, ending: AttemptEnding): Promise<void> {
+  const { worker } = execution;
   if (!isWorkDone(execution, ending)) return;
   const { store } = worker.runtime;
   const { id: taskId, restartCount } = currentTask(readJob(execution.record));
@@ -152,11 +140,7 @@ export async function reportLate(
         state.job.status === "failed" &&
         taskAt(state, restartCount)?.failureReason === "nodeLost"
       ) {
-        emitProblem(
-          worker,
-          execution,
-          "succeeded after its lease had expired and the Job had failed",
-        );
+        emitProblem(execution, "succeeded after its lease had expired and the Job had failed");
       }
       return;
     }
@@ -242,7 +226,8 @@ async function holdsOthersBack({ runtime }: WorkerState, record: JobRecord): Pro
   return queueDirectory(handlers).find(record.work).limits !== undefined;
 }
 
-function emitProblem({ runtime }: WorkerState, { record }: ActiveExecution, problem: string): void {
+function emitProblem(execution: ActiveExecution, problem: string): void {
+  const { runtime, record } = execution;
   const message = `${record.id} ${problem}`;
   runtime.emit(jobEvent("job.problem", record, { at: runtime.store.now(), message }));
 }

@@ -64,6 +64,7 @@ export type AbortCause = "cancelled" | "deadline" | "leaseLost" | "takenOver" | 
 
 /** An execution, with the fields that only its worker uses. Times are on the monotonic clock. */
 export interface ActiveExecution extends Execution {
+  readonly worker: WorkerState;
   readonly startedAt: number;
   /**
    * `borrowed` while a prefetched Job runs under its reservation, and the store shows it as

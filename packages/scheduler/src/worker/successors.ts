@@ -37,12 +37,8 @@ export function addSuccessors(
  * Whether the next Job may start in this execution's slot, under its lease. That lease must be
  * certain to count against the queue's limit until the execution's result is stored.
  */
-export function mayHandOver(
-  worker: WorkerState,
-  execution: ActiveExecution,
-  ending: AttemptEnding,
-): boolean {
-  const { abortReason, record, leaseEndsAt } = execution;
+export function mayHandOver(execution: ActiveExecution, ending: AttemptEnding): boolean {
+  const { worker, abortReason, record, leaseEndsAt } = execution;
   return (
     (abortReason ?? ending.completion ?? record.scheduleUid) === undefined &&
     leaseEndsAt - worker.clock.elapsed() > worker.leaseMs / 3

@@ -23,7 +23,7 @@ import { fatal, leaseLost } from "../execution/errors.ts";
 import { type Execution, stateOf } from "../execution/execution.ts";
 import { duringOutage } from "../execution/outage.ts";
 
-const MAX_OPERATIONS = 1_000;
+const MAX_STEPS = 1_000;
 /** Bounds the results of all steps of a Job, because each replay loads them. */
 const MAX_TOTAL_BYTES = 64 * 2 ** 20;
 const TOO_LARGE =
@@ -99,9 +99,8 @@ export async function loadJournal(execution: Execution): Promise<Journal> {
     lastOrder,
     get: (name) => entries.get(name),
     admit(name) {
-      if (operations.has(name) || operations.size < MAX_OPERATIONS)
-        return void operations.add(name);
-      const limit = `a Job can have ${MAX_OPERATIONS} steps, including calls of children and receive`;
+      if (operations.has(name) || operations.size < MAX_STEPS) return void operations.add(name);
+      const limit = `a Job can have ${MAX_STEPS} steps, including calls of children and receive`;
       throw new PermanentError(`${limit}: do more in each, or split the Job`);
     },
     admitResult(json) {
