@@ -41,9 +41,9 @@ it("lets deleted members be freed while they are young", () => {
   for (const member of recent) set.add(member);
   collect();
   collect();
-  // About 160 MB pass through the set.
+  // About 640 MB pass through the set, several times the young generation.
   const promoted = promotedBytes(() => {
-    for (let i = 0; i < 200_000; i += 1) {
+    for (let i = 0; i < 800_000; i += 1) {
       const member = new Array(100).fill(i);
       set.delete(recent[i % 50] as number[]);
       set.add(member);
