@@ -44,6 +44,7 @@ export const WORKSPACE_TESTS: Readonly<Record<string, readonly string[]>> = {
     "system/caller-transactions",
     "system/quickstart",
     "system/recipes",
+    "system/sqlite-drivers",
   ],
 };
 
