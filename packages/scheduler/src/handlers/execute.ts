@@ -48,7 +48,9 @@ export function execute(handler: Handler, execution: Execution): void {
   );
 }
 
-/** Fails the first attempt of an invalid Job from SQL. A retry runs it with its handler's defaults. */
+/**
+ * Fails the first attempt of an invalid Job from SQL. A retry runs it with its handler's defaults.
+ */
 function checkSqlCall({ runtime, record, spec }: Execution): void {
   const reason = sqlCallProblem(record, spec);
   if (reason === undefined || attemptNumber(record) > 1) return;
