@@ -72,7 +72,7 @@ export function explainDecision(
   checkDecision(decision, "decision");
   const { evidence, outcomes, stopRunIds, wake } = decision;
   const { schedule, now, baseAt, active, due, truncated } = evidence;
-  const { name, timezone = "UTC", concurrencyPolicy = "Allow", suspended } = schedule.spec;
+  const { name, timezone = "UTC", suspended } = schedule.spec;
   const when = (at: Instant): string => formatInZone(at, timezone, options.zones);
   const words = options.isHypothetical ? hypotheticalVerbs : verbs;
   const checkpoint = schedule.lastScheduleAt;
@@ -80,7 +80,7 @@ export function explainDecision(
     `schedule ${name} (${schedule.uid}), generation ${schedule.generation}`,
     `expression: ${describeTiming(schedule.spec, { keepExpression: true })}`,
     `zone: ${timezone} (zone data ${evidence.zoneData})`,
-    `policy: ${concurrencyPolicy}, missed runs: ${schedule.spec.missed ?? "All"}`,
+    `policy: ${explainPolicy(decision)}, missed runs: ${schedule.spec.missed ?? "All"}`,
     `now: ${when(now)}`,
     `base: ${when(baseAt)}`,
     `last checkpoint: ${checkpoint === undefined ? "none yet" : when(checkpoint)}`,
@@ -100,6 +100,15 @@ export function explainDecision(
   if (stopRunIds.length > 0) lines.push(`${asked} to stop: ${stopRunIds.join(", ")}`);
   lines.push(`next decision: ${explainWake(wake, now, when)}`);
   return lines.join("\n");
+}
+
+/** The schedule's own policy, and the one of `policyBesideRequestedRun` if that was applied. */
+function explainPolicy({ schedule, evidence }: Decision): string {
+  const { concurrencyPolicy: own = "Allow" } = schedule.spec;
+  const { concurrencyPolicy: applied = "Allow" } = evidence.schedule.spec;
+  return own === applied
+    ? own
+    : `${own} (as ${applied} while a backfill, rerun or retry is active)`;
 }
 
 /**

@@ -66,7 +66,8 @@ export interface TurnChange {
 
 /**
  * Applies `decideTurns` to a schedule's blocked runs and to the `added` ones. `stopped` has the
- * writes with which the same transaction has changed or deleted runs.
+ * writes with which the same transaction has changed or deleted runs. If those leave no active run,
+ * the run `turnHolder` keeps the turn until the next decision.
  */
 export function takeTurns(
   { spec: { concurrencyPolicy } }: ScheduleState,
@@ -75,17 +76,19 @@ export function takeTurns(
     readonly now: Instant;
     readonly added?: readonly JobRecord[];
     readonly stopped?: readonly JobWrite[];
+    readonly turnHolder?: string | undefined;
   },
 ): TurnChange {
-  const { now, added = [], stopped = [] } = options;
+  const { now, added = [], stopped = [], turnHolder } = options;
   const { record } = facts;
   const written = new Map(stopped.map(({ before, next }) => [before.id, next]));
   const runs = facts.runs.flatMap((run) => (written.has(run.id) ? written.get(run.id) : run) ?? []);
   const ended = endedRunsWithChildren({ ...facts, runs: [...runs, ...added] });
-  const active = [
+  const active: TurnRun[] = [
     ...runs.filter(isActive).map(turnRunOf),
     ...ended.map((id) => ({ id, isCatchUp: id === record.blockedBy })),
   ];
+  if (active.length === 0 && turnHolder !== undefined) active.push({ id: turnHolder });
   const blocked = runs.filter(isBlocked);
   const waiting = [...blocked, ...added].map(turnRunOf);
   const { startIds, waitsFor } = decideTurns(concurrencyPolicy, { active, waiting });

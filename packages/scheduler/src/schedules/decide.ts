@@ -85,8 +85,11 @@ export function decideFacts(
     .filter((outcome) => outcome.outcome === "create")
     .map((outcome) => ({ ...outcome, isCatchUp: catchUps.has(outcome.runName) }))
     .map((run) => runRecord(runtime, record, run, schedule, now));
-  const turns = takeTurns(schedule, facts, { now, added, stopped });
+  // `Supersede` creates its run in the next decision, so no requested run may take the turn now.
+  const turnHolder = decision.wake.kind === "runEnd" ? decision.stopRunIds[0] : undefined;
+  const turns = takeTurns(schedule, facts, { now, added, stopped, turnHolder });
   const ledger = outcomesOf(decision).flatMap((outcome) => ledgerRow(record, outcome, now));
+  const hasEffect = ledger.length > 0 || stops.size > 0;
   return {
     decision,
     events,
@@ -98,8 +101,7 @@ export function decideFacts(
         stopped.some(({ endsRun }) => endsRun),
       ),
       ledger,
-      evidence:
-        ledger.length === 0 ? undefined : { at: now, text: JSON.stringify(decision.evidence) },
+      evidence: hasEffect ? { at: now, text: JSON.stringify(decision.evidence) } : undefined,
       jobs: turns.jobs,
       writes: [...stopped, ...turns.writes],
     },

@@ -253,6 +253,24 @@ function turns(storeAt: StoreAt): void {
 }
 
 function repairs(storeAt: StoreAt): void {
+  it.each(["Supersede", "Replace", "Forbid", "Queue"] as const)(
+    "an occurrence under %s goes before a backfill that waits for the same run",
+    async (policy) => {
+      const { scheduler, apply, runAfter } = worldOf(storeAt);
+      await apply({ concurrencyPolicy: policy, jobTemplate: { work: "waits" } });
+      await runAfter(5 * MINUTE);
+      const [id = ""] = await scheduler.backfill("s", { from: "2027-03-01T09:00Z", to: START });
+      await runAfter(5 * MINUTE);
+      if (policy === "Forbid" || policy === "Queue") await scheduler.cancel("s-202703010905");
+      await runAfter(0);
+      expect(await scheduler.whyJob(id)).toMatchObject({ blockedBy: ["s-202703010910"] });
+      await scheduler.send("s-202703010910", "go", 1);
+      await runAfter(0);
+      expect(await scheduler.whyJob(id)).toMatchObject({ reason: "snoozed" });
+      expect(await scheduler.why("s")).toContain(`policy: ${policy}`);
+    },
+  );
+
   it("Skip holds the occurrences that come due beside the child of a failed backfill", async () => {
     const { scheduler, apply, pass, hold, hasStarted, releaseAll, events } = worldOf(storeAt);
     const fields = { concurrencyPolicy: "Skip", failedJobsHistoryLimit: 0 } as const;
