@@ -1,5 +1,5 @@
 import type { Page, Route } from "playwright-core";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { inChromium, waitForText } from "./browser.ts";
 import { type DashboardService, startDashboardService } from "./dashboard-service.ts";
 import { button, gate, POLL, sharedBrowser } from "./job-pages.ts";
@@ -53,6 +53,8 @@ inChromium("a view that cannot read its data", () => {
   /** Opens a view of the service, which pretends to have the routes of a fleet too. */
   const open = async (hash: string) => {
     const { page } = await openUrl(`${service.url}#/try`, { now: service.now() });
+    // A handler that is still fetching when its page closes would reject.
+    onTestFinished(() => page.unrouteAll({ behavior: "ignoreErrors" }));
     await page.route(isRoute("about"), async (route) =>
       route.fulfill({ json: { ...(await (await route.fetch()).json()), parts: ["nodes"] } }),
     );
@@ -120,6 +122,8 @@ inChromium("a view that cannot read its data", () => {
     await expectWithdrawn(page, "The server is not responding.");
     expect(await page.getByRole("alert").textContent()).toMatch(/^This view is as of \d\d:/);
     expect(await page.getByText("Nothing needs attention").count()).toBe(0);
+    await page.getByRole("link", { name: "Workers" }).click();
+    await waitForText(page, "This view is incomplete.");
   });
 
   it("an action without an answer times out, and holds up no other", async () => {

@@ -103,7 +103,7 @@ inChromium("bulk actions of the dashboard", () => {
     await page.goBack();
     await link(page, "Queued or waiting").waitFor();
     await button(page, "Cancel all matching").click();
-    await waitForText(page, "They will not run. Jobs that depend on them are cancelled too.");
+    await waitForText(page, "They will not run. Their unfinished children and Jobs that depend");
     expect(await page.locator("dialog dd").allTextContents()).toEqual([
       "Delayed",
       "sync-crm",

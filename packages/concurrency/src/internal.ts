@@ -1,7 +1,7 @@
 // The rules that only Mesh's own runtimes call. This entry is not published: each package that
 // imports it bundles a copy, so nothing here may keep state or throw this package's error classes.
 
-export { type BackfillPlan, planBackfill } from "./decide/backfill.ts";
+export { type BackfillPlan, planBackfill, provesGap } from "./decide/backfill.ts";
 export { overrunAt } from "./decide/overrun.ts";
 export { policyBesideRequestedRun } from "./decide/policy.ts";
 export { continuesBacklog } from "./decide/turns.ts";

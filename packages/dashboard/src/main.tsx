@@ -3,19 +3,26 @@ import "./styles/views.css";
 import "./styles/actions.css";
 import "./styles/jobs.css";
 import "./styles/job-details.css";
-import { type About, describePause, type JobList, type Pause, type ScheduleRow } from "@mesh/views";
+import {
+  type About,
+  describePause,
+  inNamespace,
+  type JobList,
+  type Pause,
+  type ScheduleRow,
+} from "@mesh/views";
 import { render } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { AboutContext } from "./api/about.ts";
-import { follow, get, signIn, signInFromLink, useLink, useNow } from "./api/connection.ts";
+import { follow, get, signIn, signInFromLink, useLink } from "./api/connection.ts";
 import { type Freshness, type Loaded, useData, useFreshness } from "./api/data.ts";
 import { to } from "./api/links.ts";
 import { type Router, useRouter } from "./api/route.ts";
 import { resumeAll } from "./api/schedule-actions.ts";
 import { Actions } from "./components/action-dialog.tsx";
 import { ActionButton, Loading, zoneName } from "./components/kit.tsx";
+import { useNow } from "./components/now.ts";
 import { clock, moment, occurrenceTime, seconds } from "./format/times.ts";
-import { inNamespace } from "./format/words.ts";
 import { TryView } from "./playground/view.tsx";
 import { JobView } from "./views/job.tsx";
 import { JobsView } from "./views/jobs.tsx";
@@ -57,7 +64,7 @@ function App() {
   const { view } = route;
   const name = view === "overview" ? (route.params.get("work") ?? "") : route.name;
   const { state } = useLink();
-  const loaded = useData<About>("about");
+  const loaded = useData<About>("about", { isFrame: true });
   const about = loaded.value;
   const isLanding = useLanding(loaded);
   useEffect(() => {

@@ -125,10 +125,14 @@ const SCHEDULES: Operations = {
     ),
     needs,
   },
-  "POST /api/schedules/{name}/suspend": change("Suspends a schedule", object({}), { scheduleKey }),
+  "POST /api/schedules/{name}/suspend": change(
+    "Suspends a schedule",
+    object({ changed: { type: "boolean" } }),
+    { scheduleKey },
+  ),
   "POST /api/schedules/{name}/resume": change(
     "Resumes a schedule; `catchUp` also runs what came due while it was suspended",
-    { type: "object", properties: { passedOver: ref("Interval") } },
+    { type: "object", properties: { changed: { type: "boolean" }, passedOver: ref("Interval") } },
     { scheduleKey, catchUp: { type: "boolean", default: false } },
   ),
   "POST /api/suspend-all": {

@@ -17,6 +17,8 @@ interface Formats {
   readonly time: (at: number) => string;
   /** For the most recent instant of a problem; `time` by default. */
   readonly latestTime?: ((at: number) => string) | undefined;
+  /** For the end of a range; `latestTime` by default. */
+  readonly endTime?: ((range: { firstAt: number; lastAt: number }) => string) | undefined;
   readonly work?: ((name: string) => string) | undefined;
 }
 
@@ -26,10 +28,12 @@ export function describeAttention(item: Attention, formats: Formats): AttentionT
   const { time, latestTime = time, work: formatWork = (name) => name } = formats;
   const firstAt = Date.parse(item.firstAt);
   const since = latestTime(firstAt);
-  const last = latestTime(Date.parse(item.lastAt));
+  const lastAt = Date.parse(item.lastAt);
+  const last = latestTime(lastAt);
+  const end = formats.endTime?.({ firstAt, lastAt }) ?? last;
   const bound = item.kind === "failed" ? "at least " : "more than ";
   const total = `${item.countIsExact ? "" : bound}${count}`;
-  const when = time(firstAt) === last ? `at ${last}` : `from ${time(firstAt)} to ${last}`;
+  const when = time(firstAt) === last ? `at ${last}` : `from ${time(firstAt)} to ${end}`;
   const span = count === 1 ? `at ${last}` : `${total} times, ${when}`;
   const several = count === 1 ? "" : `${total} times; the newest Job failed `;
   const failures = failedAt && `${several}at ${latestTime(Date.parse(failedAt))}`;

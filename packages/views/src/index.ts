@@ -8,7 +8,9 @@ export {
   withoutFrames,
   withRootCause,
 } from "./error-summary.ts";
+export { excerpt } from "./excerpt.ts";
 export { FILTERS_OF_ROUTE, JOB_FILTERS, type JobFilterField } from "./job-filters.ts";
+export { inNamespace } from "./namespace.ts";
 export { overdueSince } from "./overdue.ts";
 export { describePause, FOREVER } from "./pause.ts";
 export type {

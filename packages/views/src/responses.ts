@@ -205,11 +205,10 @@ export interface JobRow {
   readonly priority?: number | undefined;
   /** When a queued Job is or was due. */
   readonly dueAt?: At | undefined;
-  /**
-   * Set if `promote` would end its delay. A list does not read steps, so it also sets this for a
-   * Job that waits for a step after an earlier snooze.
-   */
+  /** Set if `promote` would end its delay; only under `queue/`. */
   readonly canPromote?: boolean | undefined;
+  /** The delayed step, or the step's next try, for which it is suspended; only under `queue/`. */
+  readonly awaitedStep?: WaitRow | undefined;
   /** Replaces `dueAt` while it waits for children or a message: "waiting for 3 children". */
   readonly waiting?: string | undefined;
   /** Set while a pending Job is suspended for children, a message, a delayed step or a snooze. */

@@ -19,6 +19,8 @@ export interface SchedulePage extends ScheduleRow {
   readonly passed?: Occurrences | undefined;
   /** The occurrences that are due, but wait for an earlier run to end. */
   readonly behind?: Occurrences | undefined;
+  /** The triggers, backfills, reruns and retries that wait for their turn. */
+  readonly requested?: Pick<Occurrences, "count" | "countIsExact"> | undefined;
   /** The run that must end before the next one starts. */
   readonly waitsFor?: JobLink | undefined;
 }
@@ -35,17 +37,24 @@ export interface HistoryRow extends RunRow {
   readonly restartedAt?: At | undefined;
   /** The Job of this run is no longer stored. */
   readonly isDeleted?: boolean | undefined;
-  /** The runs that kept this row's occurrences from running, or for which its run waits. */
+  /** The latest pause of all schedules, if occurrences of this row came due during it. */
+  readonly pause?: { readonly since: At; readonly until: At } | undefined;
+  /** The runs that kept this row's occurrences from running, or that its run yields to. */
   readonly causes?: readonly RunCause[] | undefined;
   /** How many occurrences of this gap have been given a run since. */
   readonly filled?: number | undefined;
   /** The oldest occurrences of this gap that one backfill can run. */
   readonly fillable?: Occurrences | undefined;
+  /** Why a backfill cannot run the rest of this gap. */
+  readonly whyUnfillable?: string | undefined;
 }
 
 export interface RunCause extends JobLink {
-  /** The run was `active` at the time, ran `instead`, or has the `turn` now. */
-  readonly relation: "active" | "instead" | "turn";
+  /**
+   * The run was `active` at the time, ran `instead`, is the `successor` for which the policy
+   * stopped this row's run, or has the `turn` now.
+   */
+  readonly relation: "active" | "instead" | "successor" | "turn";
   /** The run's occurrence, which locates its history row once its Job is deleted. */
   readonly at?: At | undefined;
 }

@@ -73,7 +73,7 @@ export function planBackfill(state: ScheduleState, facts: BackfillFacts): Backfi
  * Whether the row lists occurrences of the present timing that did not run. After a restore nobody
  * knows that, and an excluded date may have moved its run to another day.
  */
-function provesGap(row: LedgerRow, times: Timetable): boolean {
+export function provesGap(row: LedgerRow, times: Timetable): boolean {
   const { outcome, reason, firstAt, lastAt, count, countIsExact } = row;
   if (outcome === "create" || reason === "restored" || reason === "excluded") return false;
   const found = times.between(firstAt - 1, lastAt, count + 1);

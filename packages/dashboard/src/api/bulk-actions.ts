@@ -56,6 +56,19 @@ export const verbsOfFilter = ({ status }: JobFilter, jobs: readonly JobRow[]): r
     jobs.some(({ canPromote }) => canPromote),
   );
 
+const CANCELS_OTHERS = "Their unfinished children and Jobs that depend on them are cancelled too.";
+
+/** Which Jobs that match a filter an action leaves out of its count, if it can leave out any. */
+function exceptionOf(verb: Verb, { status }: JobFilter) {
+  if (verb === "promote") {
+    const leftOut = "Jobs that wait for a message, children or a step are left out.";
+    return { counted: " that can run earlier", leftOut };
+  }
+  if (verb !== "delete" || status === "succeeded") return undefined;
+  const leftOut = "Those that other Jobs wait for or still need are left out.";
+  return { counted: " that can be deleted", leftOut };
+}
+
 interface Scope {
   readonly statuses: readonly (string | undefined)[];
   readonly hasQueue: boolean;
@@ -72,22 +85,17 @@ function effectOf(verb: Verb, { statuses, hasQueue, isFilter }: Scope): string {
         "So are debounced Jobs with a later request, and runs of deleted schedules."
       );
     case "promote":
-      return (
-        "Each becomes due now. Limits and pauses still apply. " +
-        "Jobs that wait for a message, children or a step are left out."
-      );
+      return "Each becomes due now. Limits and pauses still apply.";
     case "cancel": {
       const effect = statuses.includes("running")
         ? "Running attempts are asked to stop, and none is retried."
         : "They will not run.";
-      return hasQueue ? `${effect} Jobs that depend on them are cancelled too.` : effect;
+      return hasQueue ? `${effect} ${CANCELS_OTHERS}` : effect;
     }
     case "delete": {
       const effect = "They are deleted permanently, with their results, steps and logs.";
-      if (!statuses.includes("failed")) return effect;
-      return isFilter
-        ? `${effect} Those that other Jobs wait for are left out.`
-        : `${effect} Jobs that wait for them are cancelled.`;
+      if (isFilter || !statuses.includes("failed")) return effect;
+      return `${effect} Jobs that wait for them are cancelled.`;
     }
   }
 }
@@ -130,14 +138,15 @@ export function changeMatching(verb: Verb, filter: JobFilter): UncountedAction {
       onProgress(total);
     }
     const where = scope.length === 0 ? "across all handlers and groups" : "matching this filter";
-    const state = verb === "promote" ? " that can run earlier" : "";
+    const { counted = "", leftOut } = exceptionOf(verb, filter) ?? {};
+    const found = `Found ${countOf(total, noun)} ${where}${counted}.`;
     return {
       name: label(countOf(total, "Job")),
-      will: `Found ${countOf(total, noun)} ${where}${state}. ${total === 0 ? "" : effect}`,
+      will: [found, total > 0 && effect, leftOut].filter(Boolean).join(" "),
       scope: names.length === 0 ? scope : [...scope, ["Jobs", listNames(names, total)]],
       total,
       isDanger,
-      run: (_, control) => runSteps(verb, total, steps({ asOf }), control),
+      run: (_, control) => runSteps({ verb, total, hasQueue: true }, steps({ asOf }), control),
     };
   };
   return { name: label(`${noun}s`), will: `Counting ${noun}s…`, scope, isDanger, count };
@@ -167,14 +176,13 @@ export function changeSelected(verb: Verb, jobs: readonly JobLink[], hasQueue: b
     scope: [["Selected", listNames(jobs.map(jobLabel))]],
     total: jobs.length,
     isDanger: isDestructive(verb),
-    run: (_, control) => runSteps(verb, jobs.length, steps(), control),
+    run: (_, control) => runSteps({ verb, total: jobs.length, hasQueue }, steps(), control),
   };
 }
 
 /** Stops only between requests, so that the reported count is exact. */
 async function runSteps(
-  verb: Verb,
-  total: number,
+  { verb, total, hasQueue }: Pick<Scope, "hasQueue"> & { verb: Verb; total: number },
   steps: AsyncIterable<Step>,
   { signal, onProgress }: Control,
 ): Promise<string> {
@@ -183,21 +191,23 @@ async function runSteps(
   let skipped = 0;
   let refusal: string | undefined;
   const partial = (): string => `${formatCount(changed)} of ${countOf(total, "Job")} ${past}`;
+  const others = (): string =>
+    verb === "cancel" && hasQueue && changed > 0 ? ` ${CANCELS_OTHERS}` : "";
   try {
     for await (const step of steps) {
       changed += step.changed;
       skipped += step.skipped;
       refusal ??= step.refusal;
       onProgress(changed + skipped);
-      if (signal.aborted && !step.isLast) return `Stopped: ${partial()}.`;
+      if (signal.aborted && !step.isLast) return `Stopped: ${partial()}.${others()}`;
     }
   } catch (error) {
     throw interruption(error as Error, partial());
   } finally {
     reloadAll();
   }
-  if (changed >= total) return `${countOf(changed, "Job")} ${past}.`;
+  if (changed >= total) return `${countOf(changed, "Job")} ${past}.${others()}`;
   const why = refusal === undefined ? "" : ` (${refusal})`;
   const rest = formatCount(total - changed);
-  return `${partial()}. Skipped ${rest} that had changed or could not be ${past}${why}.`;
+  return `${partial()}.${others()} Skipped ${rest} that had changed or could not be ${past}${why}.`;
 }

@@ -184,13 +184,3 @@ export function useLink(): Link {
   }, []);
   return now;
 }
-
-/** The time, anew every few seconds. */
-export function useNow(everyMs = 5_000): number {
-  const [now, set] = useState(Date.now());
-  useEffect(() => {
-    const timer = setInterval(() => set(Date.now()), everyMs);
-    return () => clearInterval(timer);
-  }, [everyMs]);
-  return now;
-}

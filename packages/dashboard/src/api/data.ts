@@ -1,5 +1,5 @@
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { get, type RequestError, useLink } from "./connection.ts";
+import { get, type Link, type RequestError, useLink } from "./connection.ts";
 
 // The data that the open view shows, and whether all of it is up to date. A view handles no error
 // itself: `useFreshness` reports that of any of its requests.
@@ -16,6 +16,8 @@ export interface Refresh<T> {
   readonly pollWhile?: ((value: T) => boolean) | undefined;
   /** Keeps the previous path's value while a new path loads, as when a time range moves. */
   readonly keepsValue?: boolean | undefined;
+  /** The data belongs to the frame around all views, so it outlives the open one. */
+  readonly isFrame?: boolean | undefined;
 }
 
 const POLL_MS = 1_000;
@@ -34,13 +36,15 @@ export function useData<T>(path: string | undefined, refresh: Refresh<T> = {}): 
 export function useLoaded<T>(
   key: string | undefined,
   read: (key: string, signal: AbortSignal) => Promise<T>,
-  { isLive = () => true, pollWhile, keepsValue }: Refresh<T> = {},
+  { isLive = () => true, pollWhile, keepsValue, isFrame = false }: Refresh<T> = {},
 ): Loaded<T> {
   const { version, own } = useLink();
   const [, render] = useState({});
   const loader = useMemo(
     () =>
-      key === undefined ? undefined : createLoader((signal) => read(key, signal), isLive, render),
+      key === undefined
+        ? undefined
+        : createLoader((signal) => read(key, signal), { isLive, isFrame }, render),
     [key],
   );
   const loaded = loader?.current() ?? {};
@@ -71,35 +75,48 @@ export interface Freshness {
   readonly asOf?: number | undefined;
 }
 
-const sources = new Set<() => Freshness>();
+/** How up to date the data of one request is. */
+export interface Source extends Freshness {
+  /** Whether it has data that belongs to the open view, and not to the frame around all views. */
+  readonly hasViewData?: boolean | undefined;
+}
+
+const sources = new Set<() => Source>();
 const watchers = new Set<() => void>();
 
 function announce(): void {
   for (const watcher of watchers) watcher();
 }
 
-function freshnessOfAll(): Freshness {
-  const all = Array.from(sources, (source) => source());
+const readSources = (): readonly Source[] => Array.from(sources, (source) => source());
+
+/** How up to date a view is that has these requests. Without any data, it has no `asOf`. */
+export function freshnessOf(
+  requests: readonly Source[],
+  { state, since, problem }: Pick<Link, "state" | "since" | "problem">,
+): Freshness {
+  const all: readonly Source[] =
+    state === "away" ? [...requests, { failure: problem, asOf: since }] : requests;
   const times = all.flatMap(({ asOf }) => asOf ?? []);
+  const hasData = all.some(({ hasViewData }) => hasViewData);
   return {
     failure: all.find(({ failure }) => failure)?.failure,
     refusal: all.find(({ refusal }) => refusal)?.refusal,
-    asOf: times.length === 0 ? undefined : Math.min(...times),
+    asOf: hasData && times.length > 0 ? Math.min(...times) : undefined,
   };
 }
 
 /** How up to date the open view is. */
 export function useFreshness(): Freshness {
-  const { state, since, problem } = useLink();
-  const [all, set] = useState(freshnessOfAll);
+  const link = useLink();
+  const [all, set] = useState(readSources);
   useEffect(() => {
-    const watcher = (): void => set((before) => unlessEqual(before, freshnessOfAll()));
+    const watcher = (): void => set((before) => unlessEqual(before, readSources()));
     watchers.add(watcher);
     watcher();
     return () => void watchers.delete(watcher);
   }, []);
-  if (state !== "away") return all;
-  return { ...all, failure: all.failure ?? problem, asOf: all.asOf ?? since };
+  return freshnessOf(all, link);
 }
 
 const unlessEqual = <T>(before: T, next: T): T =>
@@ -111,7 +128,7 @@ const unlessEqual = <T>(before: T, next: T): T =>
  */
 function createLoader<T>(
   read: (signal: AbortSignal) => Promise<T>,
-  isLive: (value: T) => boolean,
+  { isLive, isFrame }: { readonly isLive: (value: T) => boolean; readonly isFrame: boolean },
   onChange: (loaded: Loaded<T>) => void,
 ) {
   const closed = new AbortController();
@@ -121,20 +138,23 @@ function createLoader<T>(
   let isSlow = false;
   let isStale = false;
   const isSnapshot = (): boolean => loaded.value !== undefined && !isLive(loaded.value);
-  const freshness = (): Freshness => {
+  const freshness = (): Source => {
     const { value, error } = loaded;
     if (isRefusal(error)) return { refusal: error?.message };
     const failure = error?.message ?? (isSlow ? "The server is slow to respond." : undefined);
-    return { failure, asOf: value !== undefined && (failure || isSnapshot()) ? readAt : undefined };
+    if (value === undefined) return { failure };
+    return { failure, asOf: failure || isSnapshot() ? readAt : undefined, hasViewData: !isFrame };
   };
   const readOnce = async (): Promise<Loaded<T>> => {
     const timer = setTimeout(() => {
       isSlow = true;
       announce();
     }, SLOW_MS);
+    // A response that was held up on its way is only as new as its request.
+    const requestedAt = Date.now();
     try {
       const value = unlessEqual(loaded.value, await read(closed.signal));
-      readAt = Date.now();
+      readAt = requestedAt;
       return { value };
     } catch (thrown) {
       const error = thrown as RequestError;

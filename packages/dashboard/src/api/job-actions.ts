@@ -1,6 +1,6 @@
-import type { JobLink, JobRow, RunRow } from "@mesh/views";
+import { inNamespace, type JobLink, type JobRow, type RunRow } from "@mesh/views";
 import { occurrenceText } from "../format/times.ts";
-import { countOfDependents, inNamespace } from "../format/words.ts";
+import { countOfDependents } from "../format/words.ts";
 import type { Action, Outcome } from "./actions.ts";
 import { post, postStep, reloadAll } from "./connection.ts";
 import { withQuery } from "./job-filter.ts";
@@ -54,7 +54,8 @@ export const cancel = (job: JobLink, hasQueue: boolean): Action => ({
   will:
     (job.status === "running"
       ? "A running attempt is asked to stop, and the Job is not retried."
-      : "The Job will not run.") + (hasQueue ? " Jobs that depend on it are cancelled too." : ""),
+      : "The Job will not run.") +
+    (hasQueue ? " Its unfinished children and Jobs that depend on it are cancelled too." : ""),
   isDanger: true,
   async run() {
     const { cancelled } = await post<{ cancelled: boolean }>(jobPath(job, "cancel"));

@@ -60,8 +60,13 @@ export function withQuery(
   return pairs.length === 0 ? path : `${path}?${new URLSearchParams(pairs)}`;
 }
 
-/** A label and a value for each condition other than the status. */
-export function describeFilter(filter: JobFilter): readonly (readonly [string, string])[] {
+/** A group, a unique key and a parent belong to one namespace, which is `default` if none is given. */
+export const impliedNamespace = ({ namespace, group, unique, parent }: JobFilter) =>
+  namespace === undefined && (group ?? unique ?? parent) !== undefined ? "default" : undefined;
+
+/** A label and a value for each condition other than the status, also for an implied namespace. */
+export function describeFilter(given: JobFilter): readonly (readonly [string, string])[] {
+  const filter = { ...given, namespace: given.namespace ?? impliedNamespace(given) };
   return FILTERS_OF_ROUTE.jobs.flatMap((field) => {
     const value = filter[field];
     if (value === undefined || field === "status") return [];

@@ -36,7 +36,7 @@ const scopeOf = (rows: readonly Named[]): Pick<Action, "scope" | "total"> =>
 const MAX_CONCURRENT_REQUESTS = 4;
 
 /** Sends a request for each item until one fails or the user stops. Returns the responses. */
-async function postEach<Item, Result>(
+async function postEach<Item, Result extends Changed>(
   items: readonly Item[],
   pathFor: (item: Item) => string,
   { signal, onProgress }: Control,
@@ -58,7 +58,7 @@ async function postEach<Item, Result>(
   reloadAll();
   if (failure === undefined) return results;
   if (items.length === 1) throw failure;
-  const done = `${formatCount(results.length)} of ${countOf(items.length, "schedule")}`;
+  const done = `${formatCount(countChanged(results))} of ${countOf(items.length, "schedule")}`;
   throw interruption(failure, `${done} changed`);
 }
 
@@ -72,13 +72,35 @@ function withHistory(text: string, rows: readonly Named[], until?: string): Outc
   };
 }
 
+interface Changed {
+  /** False if the schedule was in the requested state already. */
+  readonly changed?: boolean;
+}
+
+const countChanged = (results: readonly Changed[]): number =>
+  results.filter(({ changed = true }) => changed).length;
+
+/** `2 schedules paused. 1 was already paused.` */
+function describeChange(
+  rows: readonly Named[],
+  results: readonly Changed[],
+  past: string,
+  otherwise: string,
+): string {
+  const changed = countChanged(results);
+  const others = results.length - changed;
+  if (rows.length === 1 && others === 1) return `${subjectOf(rows)} was ${otherwise}.`;
+  const rest = ` ${formatCount(others)} ${others === 1 ? "was" : "were"} ${otherwise}.`;
+  return `${subjectOf(rows, changed)} ${past}.${others > 0 ? rest : ""}`;
+}
+
 export const suspend = (rows: readonly Named[]): Action => ({
   name: `Pause ${subjectOf(rows)}`,
-  will: "No runs are scheduled until it is resumed. Active runs continue.",
+  will: `No runs are scheduled until ${rows.length === 1 ? "it is" : "they are"} resumed. Active runs continue.`,
   ...scopeOf(rows),
   async run(_, control) {
-    const { length } = await postEach(rows, (row) => pathOf(row, "suspend"), control);
-    return `${subjectOf(rows, length)} paused.`;
+    const results = await postEach<Named, Changed>(rows, (row) => pathOf(row, "suspend"), control);
+    return describeChange(rows, results, "paused", "already paused");
   },
 });
 
@@ -92,11 +114,12 @@ export const resume = (rows: readonly Named[], passed?: Occurrences): Action => 
   ...scopeOf(rows),
   fields: [{ name: "catchUp", label: "Catch up, as after an outage", type: "checkbox" }],
   async run({ catchUp }, control) {
-    type Resumed = { readonly passedOver?: Pick<Occurrences, "count" | "countIsExact"> };
+    type Resumed = Changed & { readonly passedOver?: Pick<Occurrences, "count" | "countIsExact"> };
     const pathFor = (row: Named): string => pathOf(row, "resume", { catchUp });
     const results = await postEach<Named, Resumed>(rows, pathFor, control);
     const gaps = results.flatMap(({ passedOver }) => passedOver ?? []);
-    const text = `${subjectOf(rows, results.length)} resumed${catchUp ? " with catch-up" : ""}.`;
+    const past = catchUp ? "resumed with catch-up" : "resumed";
+    const text = describeChange(rows, results, past, "not paused");
     if (gaps.length === 0) return text;
     const skipped = { count: sum(gaps), countIsExact: gaps.every((gap) => gap.countIsExact) };
     return withHistory(`${text} Skipped ${countOfOccurrences(skipped)}.`, rows);
@@ -125,7 +148,7 @@ const MAX_BACKFILL = 1_000;
 export const canBackfill = ({ count, countIsExact }: Occurrences): boolean =>
   countIsExact && count <= MAX_BACKFILL;
 
-interface Backfilled {
+interface Backfilled extends Changed {
   readonly jobIds: readonly string[];
   readonly leftOut?: { readonly count: number };
 }

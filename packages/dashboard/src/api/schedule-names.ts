@@ -1,5 +1,4 @@
-import type { Attention, ScheduleRow } from "@mesh/views";
-import { inNamespace } from "../format/words.ts";
+import { type Attention, inNamespace, type ScheduleRow } from "@mesh/views";
 
 export type Named = Pick<ScheduleRow, "namespace" | "name" | "key" | "id">;
 

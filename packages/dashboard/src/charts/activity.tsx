@@ -1,10 +1,10 @@
 import "../styles/charts.css";
 import { type Activity, type ActivitySeries, type ChartRange, formatCount } from "@mesh/views";
 import { useState } from "preact/hooks";
-import { useNow } from "../api/connection.ts";
 import { useData } from "../api/data.ts";
 import { withParam } from "../api/route.ts";
 import { Loading } from "../components/kit.tsx";
+import { useNow } from "../components/now.ts";
 import { clock, HOUR, latency, MINUTE, moment } from "../format/times.ts";
 import { countOf } from "../format/words.ts";
 import { Chart, type ChartData, type Series } from "./chart.tsx";

@@ -1,4 +1,4 @@
-import { type Attention, describeAttention, formatCount, summarizeError } from "@mesh/views";
+import { type Attention, describeAttention, formatCount } from "@mesh/views";
 import { useMemo, useState } from "preact/hooks";
 import { IF_WORKER_RUNS, useHasNoWorker, usePausedUntil } from "../api/about.ts";
 import { changeSelected } from "../api/bulk-actions.ts";
@@ -8,9 +8,9 @@ import { cancel, retry, runAgain } from "../api/job-actions.ts";
 import { to } from "../api/links.ts";
 import { backfill, canBackfill, missedGapOf } from "../api/schedule-actions.ts";
 import { compareNames, idOf, labelOf, nameOf, scheduleOf } from "../api/schedule-names.ts";
-import { notableExitCode } from "../format/run-facts.ts";
+import { attentionDetail, notableExitCode } from "../format/run-facts.ts";
 import { needsSeconds, timingOf } from "../format/schedule-timing.ts";
-import { MINUTE, occurrenceTime } from "../format/times.ts";
+import { MINUTE, occurrenceTime, rangeEnd } from "../format/times.ts";
 import { countOf, workName } from "../format/words.ts";
 import { WaitingJobs } from "./dependents.tsx";
 import { ActionButton, Empty, Name } from "./kit.tsx";
@@ -25,9 +25,6 @@ const LINKS: Partial<Record<NonNullable<Attention["condition" | "kind"]>, string
   waiting: "Oldest Job",
   problem: "Blocking run",
 };
-
-/** The conditions whose message Mesh has written. */
-const OWN_TEXTS: readonly Attention["condition"][] = ["overdue", "noWorker", "behind"];
 
 /** How many members of a card are listed at first. "Show more" adds five times as many. */
 const MEMBERS = 10;
@@ -101,10 +98,9 @@ const FOLD_VERBS: Partial<Record<NonNullable<Attention["condition" | "kind"]>, s
 /** The schedules of one name that have the same problem. */
 function FoldCard({ fold, ...context }: Context & { readonly fold: AttentionFold }) {
   const { members, countIsExact } = fold;
-  const [{ kind, condition, namespace, scheduleName, lastAt, error, message }] = members;
+  const [{ kind, condition, namespace, scheduleName, lastAt, error }] = members;
   const [isOpen, setOpen] = useState(false);
   const keys = `${countIsExact ? "" : "at least "}${countOf(members.length, "key")}`;
-  const detail = summarizeError(message);
   const jobs = members.flatMap(({ jobId: id }) => (id === undefined ? [] : [{ namespace, id }]));
   const isOverdue = condition === "overdue";
   const time = (at: string): string => occurrenceTime(Date.parse(at), context.now, false);
@@ -120,7 +116,7 @@ function FoldCard({ fold, ...context }: Context & { readonly fold: AttentionFold
         {kind === "problem" ? since : `, last at ${time(lastAt)}`}
         <p class="quiet">
           <span class={kind === "failed" ? "code" : ""}>
-            {kind === "missed" || isOverdue ? asSentence(detail) : (error ?? detail)}
+            {error ?? attentionDetail(members[0], context.now)}
           </span>
         </p>
         {blocking > 0 && <p>Other Jobs wait for the runs of {countOf(blocking, "key")}.</p>}
@@ -184,9 +180,9 @@ function AttentionCard({ one, all, now, hasQueue }: Context & { readonly one: At
     : schedule !== undefined && kind !== "problem" && Date.parse(one.lastAt) % MINUTE !== 0;
   const exitCode = notableExitCode(one.exitCode, hasQueue);
   const time = (at: number) => occurrenceTime(at, now, hasSeconds);
-  const { subject, summary, exit, detail } = describeAttention(
+  const { subject, summary, exit } = describeAttention(
     { ...labelled, exitCode },
-    { time, work: workName },
+    { time, endTime: (range) => rangeEnd(range, now, hasSeconds), work: workName },
   );
   // The filter `failure=open` has the same bound as the count, so it would hide the uncounted Jobs.
   const failure = one.countIsExact ? "open" : undefined;
@@ -194,8 +190,7 @@ function AttentionCard({ one, all, now, hasQueue }: Context & { readonly one: At
     hasQueue && kind === "failed" && schedule === undefined && one.count > 1
       ? to.jobList({ status: "failed", work: one.work, namespace, failure })
       : undefined;
-  // A Job's own output is shown unchanged.
-  const why = kind === "missed" || OWN_TEXTS.includes(one.condition) ? asSentence(detail) : detail;
+  const why = attentionDetail(one, now);
   return (
     <article class={`card ${kind}`}>
       <div>
@@ -291,5 +286,3 @@ function placeOf(item: Attention): string {
   }
   return jobId === undefined ? to.nodes : to.job(namespace, jobId);
 }
-
-const asSentence = (line: string): string => `${line.charAt(0).toUpperCase()}${line.slice(1)}.`;

@@ -1,6 +1,6 @@
 import type { Dependents, JobRow } from "@mesh/views";
-import { to } from "../api/links.ts";
 import { countOfDependents } from "../format/words.ts";
+import { JobAnchor } from "./kit.tsx";
 
 const SHOWN = 3;
 
@@ -10,7 +10,7 @@ export function FailedDependency({ job }: { readonly job: JobRow }) {
   if (id === undefined) return null;
   return (
     <p class="relation">
-      <span class="bad">Blocked by the failed Job</span> <a href={to.job(namespace, id)}>{id}</a>
+      <span class="bad">Blocked by the failed Job</span> <JobAnchor namespace={namespace} id={id} />
     </p>
   );
 }
@@ -28,7 +28,7 @@ export function WaitingJobs(props: {
       {dependents.ids.slice(0, SHOWN).map((id, index) => (
         <span key={id}>
           {index > 0 && ", "}
-          <a href={to.job(namespace, id)}>{id}</a>
+          <JobAnchor namespace={namespace} id={id} />
         </span>
       ))}
       {dependents.count > SHOWN && " and others"}

@@ -1,22 +1,13 @@
-import { type At, formatCount } from "@mesh/views";
+import { type At, formatCount, inNamespace } from "@mesh/views";
 import type { ComponentChildren } from "preact";
 import type { Proposal } from "../api/actions.ts";
-import { useNow } from "../api/connection.ts";
 import { useFreshness } from "../api/data.ts";
-import { fromNow, MINUTE, moment, occurrenceTime, viewerZone } from "../format/times.ts";
-import { inNamespace, WORDS } from "../format/words.ts";
+import { to } from "../api/links.ts";
+import { fromNow, moment, occurrenceTime, viewerZone } from "../format/times.ts";
+import { WORDS } from "../format/words.ts";
+import { useNow } from "./now.ts";
 
 // The labels and controls that all views share.
-
-const QUOTE_OR_INSTANT = /"(?:[^"\\]|\\.)*"|\d{4}-\d\d-\d\dT[\d:.]+Z(?: \([^)]*\))?/g;
-
-/** Rewrites the instants in a string as local times, except within a quoted name. */
-export const readable = (text: string, now: number): string =>
-  text.replace(QUOTE_OR_INSTANT, (found) => {
-    if (found.startsWith('"')) return found;
-    const at = Date.parse(found.split(" ")[0] as string);
-    return occurrenceTime(at, now, at % MINUTE >= 1_000);
-  });
 
 export const Status = ({ of }: { readonly of: string }) => (
   <span class={`pill ${of}`}>{WORDS[of] ?? of}</span>
@@ -31,6 +22,19 @@ export const Name = (props: {
     {inNamespace(props.namespace, "") && <span class="quiet">{props.namespace}/</span>}
     {props.children}
   </>
+);
+
+/** A link to a Job, with its `Name`. */
+export const JobAnchor = ({
+  namespace,
+  id,
+}: {
+  readonly namespace: string;
+  readonly id: string;
+}) => (
+  <a href={to.job(namespace, id)}>
+    <Name namespace={namespace}>{id}</Name>
+  </a>
 );
 
 /** `03:00`, with the day unless it is today. */

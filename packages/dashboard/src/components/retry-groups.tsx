@@ -1,6 +1,5 @@
 import { formatCount, type RetryGroups as Retries, type RetryGroup } from "@mesh/views";
 import { changeMatching } from "../api/bulk-actions.ts";
-import { useNow } from "../api/connection.ts";
 import { useData } from "../api/data.ts";
 import { withQuery } from "../api/job-filter.ts";
 import { to } from "../api/links.ts";
@@ -8,6 +7,7 @@ import { fromNow } from "../format/times.ts";
 import { countOf } from "../format/words.ts";
 import { GroupList } from "./failure-groups.tsx";
 import { ActionButton, Ago } from "./kit.tsx";
+import { useNow } from "./now.ts";
 import { useSteady } from "./steady.ts";
 
 const SHOWN = 4;

@@ -17,9 +17,9 @@ import { backfill } from "../api/schedule-actions.ts";
 import { idOf } from "../api/schedule-names.ts";
 import { describeExit, describeNodeWait } from "../format/run-facts.ts";
 import { describedZone, needsSeconds } from "../format/schedule-timing.ts";
-import { inOtherZone, lateness, localInput, MINUTE, occurrenceTime } from "../format/times.ts";
+import { inOtherZone, lateness, localInput, MINUTE, rangeText } from "../format/times.ts";
 import { countOfOccurrences, stateOf } from "../format/words.ts";
-import { ActionButton, Empty, Loading, PausedNote, Status } from "./kit.tsx";
+import { ActionButton, Empty, Loading, Name, PausedNote, Status } from "./kit.tsx";
 import { useSteadyRows } from "./steady.ts";
 
 const PAGE_SIZE = 25;
@@ -128,19 +128,16 @@ type RowProps = Context & { readonly run: HistoryRow };
 
 function Run(props: RowProps & { readonly longest: number }) {
   const { run, schedule, longest, now, hasQueue } = props;
-  const { jobId, namespace, firstAt, lastAt, isDeleted, causes = [] } = run;
+  const { jobId, namespace, firstAt, lastAt, isDeleted, causes = [], pause, whyUnfillable } = run;
   const { spec } = schedule;
   const hasSeconds = needsSeconds(spec);
-  const time = (at: string): string => occurrenceTime(Date.parse(at), now, hasSeconds);
   const status = <Status of={stateOfRow(run)} />;
   return (
     <tr>
       <td>
         <time dateTime={lastAt} title={lastAt} class="numbers">
-          {time(firstAt)}
-          {firstAt === lastAt
-            ? inOtherZone(Date.parse(lastAt), describedZone(spec), hasSeconds)
-            : ` to ${time(lastAt)}`}
+          {rangeText({ firstAt: Date.parse(firstAt), lastAt: Date.parse(lastAt) }, now, hasSeconds)}
+          {firstAt === lastAt && inOtherZone(Date.parse(lastAt), describedZone(spec), hasSeconds)}
         </time>
         {firstAt !== lastAt && <small class="quiet">{countOfOccurrences(run)}</small>}
       </td>
@@ -156,14 +153,19 @@ function Run(props: RowProps & { readonly longest: number }) {
       </td>
       <td class="why">
         {run.outcome === "create" ? describeRun(run, hasQueue) : describeGap(run)}
+        {pause && <p>All schedules were paused from {pauseText(pause, now)}.</p>}
         {causes.map((cause) => (
           <Cause key={cause.id} cause={cause} schedule={schedule} />
         ))}
+        {whyUnfillable && <p class="quiet">It cannot be backfilled, because {whyUnfillable}.</p>}
       </td>
       <td>{schedule.removedAt === undefined && <RunAction {...props} />}</td>
     </tr>
   );
 }
+
+const pauseText = ({ since, until }: NonNullable<HistoryRow["pause"]>, now: number): string =>
+  rangeText({ firstAt: Date.parse(since), lastAt: Date.parse(until) }, now, true);
 
 const isFilled = ({ filled = 0, count, fillable }: HistoryRow): boolean =>
   filled >= count && fillable === undefined;
@@ -198,7 +200,12 @@ function describeRun(run: HistoryRow, hasQueue: boolean): string {
   return facts.filter(Boolean).join(", ");
 }
 
-const RELATIONS = { active: "Active then:", instead: "Ran instead:", turn: "Waits for" };
+const RELATIONS = {
+  active: "Active then:",
+  instead: "Ran instead:",
+  successor: "Stopped for:",
+  turn: "Waits for",
+};
 
 /** Links to the run, or to its row once its Job is deleted. */
 function Cause(props: { readonly cause: RunCause; readonly schedule: SchedulePage }) {
@@ -206,9 +213,10 @@ function Cause(props: { readonly cause: RunCause; readonly schedule: SchedulePag
   const href = status
     ? to.job(namespace, id)
     : at && to.schedule(namespace, idOf(props.schedule), at);
+  const name = <Name namespace={namespace}>{id}</Name>;
   return (
     <p>
-      {RELATIONS[relation]} {href ? <a href={href}>{id}</a> : id}
+      {RELATIONS[relation]} {href ? <a href={href}>{name}</a> : name}
     </p>
   );
 }

@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import { to } from "../api/links.ts";
 import { idOf, type Named } from "../api/schedule-names.ts";
 import type { Drawn, Span } from "../format/schedule-timing.ts";
-import { clock, MINUTE, occurrenceTime } from "../format/times.ts";
+import { clock, MINUTE, rangeText } from "../format/times.ts";
 import { stateOf, stateOfMany, WORDS } from "../format/words.ts";
 import { useIsUnreliable } from "./kit.tsx";
 
@@ -19,9 +19,7 @@ const wordOf = (mark: Drawn): string =>
 /** A mark's description, in one sentence. */
 export function markText(mark: Drawn, now: number, hasSeconds = false): string {
   const { firstAt, lastAt, count, why, startedAt, endedAt } = mark;
-  const first = occurrenceTime(firstAt, now, hasSeconds);
-  const when =
-    firstAt === lastAt ? first : `${first} to ${occurrenceTime(lastAt, now, hasSeconds)}`;
+  const when = rangeText({ firstAt, lastAt }, now, hasSeconds);
   const bound = mark.countIsExact === false ? "more than " : "";
   const many = count > 1 || bound ? `${bound}${count} occurrences ` : "";
   const late = startedAt !== undefined && startedAt - lastAt >= MINUTE;
@@ -141,7 +139,16 @@ function hintPlace(mark: Drawn | undefined, place: (at: number) => number) {
 
 /** Only the timelines of the library, which has a queue, mark overdue occurrences. */
 export function Legend({ hasQueue }: { readonly hasQueue: boolean }) {
-  const kinds = ["succeeded", "failed", "running", "pending", "skip", "expire", "filled"];
+  const kinds = [
+    "succeeded",
+    "failed",
+    "cancelled",
+    "running",
+    "pending",
+    "skip",
+    "expire",
+    "filled",
+  ];
   return (
     <div class="legend">
       {[...kinds, ...(hasQueue ? ["overdue"] : []), "soon"].map((kind) => (

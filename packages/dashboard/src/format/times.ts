@@ -54,11 +54,41 @@ export const occurrenceTime = (at: number, now: number, hasSeconds: boolean): st
 export const occurrenceText = (at: At): string =>
   occurrenceTime(Date.parse(at), Date.now(), Date.parse(at) % MINUTE !== 0);
 
-/** `at 03:00`, or `from Wed 22:40 to 00:50` */
-export const spanText = ({ firstAt, lastAt }: Pick<Occurrences, "firstAt" | "lastAt">): string =>
-  firstAt === lastAt
-    ? `at ${occurrenceText(firstAt)}`
-    : `from ${occurrenceText(firstAt)} to ${occurrenceText(lastAt)}`;
+/** The end of a range. A time of today says so after a start on another day. */
+export function rangeEnd({ firstAt, lastAt }: Range, now: number, hasSeconds: boolean): string {
+  const isToday = (at: number): boolean => dayPrefix(at, now, viewerZone) === "";
+  const prefix = isToday(lastAt) && !isToday(firstAt) ? "today " : "";
+  return prefix + occurrenceTime(lastAt, now, hasSeconds);
+}
+
+/** `03:00`, or `Wed 22:40 to today 00:50` */
+export function rangeText(range: Range, now: number, hasSeconds: boolean): string {
+  const first = occurrenceTime(range.firstAt, now, hasSeconds);
+  return range.firstAt === range.lastAt ? first : `${first} to ${rangeEnd(range, now, hasSeconds)}`;
+}
+
+interface Range {
+  readonly firstAt: number;
+  readonly lastAt: number;
+}
+
+/** `at 03:00`, or `from Wed 22:40 to today 00:50` */
+export function spanText(span: Pick<Occurrences, "firstAt" | "lastAt">): string {
+  const [firstAt, lastAt] = [Date.parse(span.firstAt), Date.parse(span.lastAt)];
+  const hasSeconds = firstAt % MINUTE !== 0 || lastAt % MINUTE !== 0;
+  const text = rangeText({ firstAt, lastAt }, Date.now(), hasSeconds);
+  return `${firstAt === lastAt ? "at" : "from"} ${text}`;
+}
+
+const QUOTE_OR_INSTANT = /"(?:[^"\\]|\\.)*"|\d{4}-\d\d-\d\dT[\d:.]+Z(?: \([^)]*\))?/g;
+
+/** Rewrites the instants in a string as local times, except within a quoted name. */
+export const readable = (text: string, now: number): string =>
+  text.replace(QUOTE_OR_INSTANT, (found) => {
+    if (found.startsWith('"')) return found;
+    const at = Date.parse(found.split(" ")[0] as string);
+    return occurrenceTime(at, now, at % MINUTE >= 1_000);
+  });
 
 /** ` (Mon 06:00 in Asia/Tokyo)`; empty without a known zone, or if it has the viewer's time. */
 export function inOtherZone(at: number, timeZone: string | undefined, hasSeconds = false): string {

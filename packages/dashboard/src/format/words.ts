@@ -57,7 +57,3 @@ export const WORDS: Readonly<Record<string, string>> = {
   overdue: "overdue",
   soon: "upcoming",
 };
-
-/** A name as the dashboard shows it everywhere: with its namespace, unless that is the default. */
-export const inNamespace = (namespace: string, name: string): string =>
-  namespace === "default" || namespace === "" ? name : `${namespace}/${name}`;

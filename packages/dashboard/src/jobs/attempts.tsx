@@ -5,9 +5,9 @@ import {
   type JobPage,
   type WorkerRow,
 } from "@mesh/views";
-import { useNow } from "../api/connection.ts";
 import { useData } from "../api/data.ts";
 import { ExactTime } from "../components/kit.tsx";
+import { useNow } from "../components/now.ts";
 import { notableExitCode } from "../format/run-facts.ts";
 import { SECOND } from "../format/times.ts";
 import { countOf } from "../format/words.ts";

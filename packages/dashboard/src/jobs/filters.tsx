@@ -4,11 +4,13 @@ import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import {
   DUE_LABELS,
   FILTER_LABELS,
+  impliedNamespace,
   type JobFilter,
   OPEN_FAILURE,
   waitingLabel,
 } from "../api/job-filter.ts";
 import { to } from "../api/links.ts";
+import { JobAnchor } from "../components/kit.tsx";
 import { DAY, HOUR, localInput, MINUTE } from "../format/times.ts";
 
 const STATUSES = ["pending", "running", "failed", "succeeded", "cancelled"] as const;
@@ -71,6 +73,7 @@ export function Filters({
   const { status, queue, isDue, unique, error, namespace = "default" } = filter;
   const { waiting = "", parent = "" } = filter;
   const isFiltered = Object.keys(filter).some((field) => field !== "status");
+  const implied = impliedNamespace(filter);
   const hint = names ? "Job id, group, error or input" : "Job id or error";
   return (
     <search class="job-filters">
@@ -88,13 +91,18 @@ export function Filters({
         </>
       )}
       {unique !== undefined && <Field {...props} field="unique" type="text" />}
-      <Field {...props} field="namespace" type="text" placeholder="All" />
+      <Field {...props} field="namespace" type="text" placeholder={implied ?? "All"} />
       <TimeRange {...props} />
       <button type="button" disabled={!isFiltered} onClick={() => onChange({ status })}>
         Clear
       </button>
+      {implied && (
+        <p class="active-filter quiet">
+          This filter covers only the namespace {implied}. Enter a namespace to search another.
+        </p>
+      )}
       <Condition {...props} field="parent" label="Children of" undo="Show all Jobs">
-        <a href={to.job(namespace, parent)}>{parent}</a>
+        <JobAnchor namespace={namespace} id={parent} />
       </Condition>
       <Condition {...props} field="waiting" undo="Show all queued or waiting">
         <strong>{waitingLabel(waiting)}</strong>

@@ -1,6 +1,7 @@
 import { formatCount, type WaitRow } from "@mesh/views";
 import { useState } from "preact/hooks";
-import { ExactTime, readable } from "../components/kit.tsx";
+import { ExactTime } from "../components/kit.tsx";
+import { readable } from "../format/times.ts";
 import { describeWait } from "../format/waits.ts";
 
 /** A handler with a loop can have a thousand waits. */

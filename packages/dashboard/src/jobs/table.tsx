@@ -1,12 +1,13 @@
 import { type About, type JobRow, summarizeError } from "@mesh/views";
-import { useNow } from "../api/connection.ts";
 import { jobLabel } from "../api/job-actions.ts";
 import type { JobFilter } from "../api/job-filter.ts";
 import { to } from "../api/links.ts";
 import { FailedDependency, WaitingJobs } from "../components/dependents.tsx";
-import { Name, readable, Status } from "../components/kit.tsx";
-import { describeExit, describeNodeWait } from "../format/run-facts.ts";
-import { fromNow } from "../format/times.ts";
+import { JobAnchor, Name, Status } from "../components/kit.tsx";
+import { useNow } from "../components/now.ts";
+import { describeExit, describeNodeWait, errorExcerpt } from "../format/run-facts.ts";
+import { fromNow, readable } from "../format/times.ts";
+import { describeWait } from "../format/waits.ts";
 import { stateOf, workName } from "../format/words.ts";
 import { keyOf } from "./read-page.ts";
 import { isSelectable, type Selection } from "./selection.tsx";
@@ -81,14 +82,15 @@ function Row(props: Props & { readonly job: JobRow; readonly now: number }) {
         )}
         {error && (
           <code class={status === "cancelled" ? "quiet" : "bad"} title={error}>
-            {error}
+            {errorExcerpt(error, filter.search)}
           </code>
         )}
         {facts && <p class="relation">{facts}</p>}
         {job.waiting && <p class="relation">{readable(job.waiting, now)}</p>}
+        {job.awaitedStep && <p class="relation">{describeWait(job.awaitedStep, now)}</p>}
         {job.parent !== filter.parent && job.parent && (
           <p class="relation">
-            Child of <a href={to.job(namespace, job.parent)}>{job.parent}</a>
+            Child of <JobAnchor namespace={namespace} id={job.parent} />
           </p>
         )}
         <FailedDependency job={job} />
@@ -99,7 +101,11 @@ function Row(props: Props & { readonly job: JobRow; readonly now: number }) {
       </td>
       {hasQueue && (
         <td class="job-group" title={group}>
-          {group && <a href={to.jobList({ ...filter, namespace, group })}>{group}</a>}
+          {group && (
+            <a href={to.jobList({ ...filter, namespace, group })}>
+              <Name namespace={namespace}>{group}</Name>
+            </a>
+          )}
         </td>
       )}
       <td class="job-status">

@@ -1,8 +1,7 @@
-import type { GroupName, HandlerOverview } from "@mesh/views";
+import { type GroupName, type HandlerOverview, inNamespace } from "@mesh/views";
 import { type Field, FieldError } from "../api/actions.ts";
 import { get } from "../api/connection.ts";
 import { withQuery } from "../api/job-filter.ts";
-import { inNamespace } from "../format/words.ts";
 import { queueLabel, queuePath } from "./queues.ts";
 
 export const groupLabel = ({ namespace, name }: GroupName): string => inNamespace(namespace, name);

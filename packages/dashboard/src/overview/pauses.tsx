@@ -1,8 +1,9 @@
 import type { GroupName, HandlerOverview, HandlerPause } from "@mesh/views";
 import type { Action } from "../api/actions.ts";
-import { post, useNow } from "../api/connection.ts";
+import { post } from "../api/connection.ts";
 import { segmentOf } from "../api/links.ts";
 import { ActionButton } from "../components/kit.tsx";
+import { useNow } from "../components/now.ts";
 import { useSteadyRows } from "../components/steady.ts";
 import { moment } from "../format/times.ts";
 import { findTypedGroup, GROUP_FIELDS, groupFilter, groupKey, groupLabel } from "./groups.ts";

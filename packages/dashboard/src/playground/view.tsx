@@ -8,7 +8,7 @@ import {
 } from "@mesh/cron";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import "../styles/playground.css";
-import { useNow } from "../api/connection.ts";
+import { useNow } from "../components/now.ts";
 import { MINUTE, viewerZone } from "../format/times.ts";
 import { clockChanges, type Reading } from "./clock-changes.ts";
 import { correctionsOf, misspeltMacro } from "./corrections.ts";

@@ -16,14 +16,14 @@ import { jobPath, to } from "../api/links.ts";
 import {
   ActionButton,
   ExactTime,
+  JobAnchor,
   Loading,
   Name,
   ProgressBar,
-  readable,
   Status,
 } from "../components/kit.tsx";
 import { RefusalNotes } from "../components/refusals.tsx";
-import { clock, day, MINUTE, seconds } from "../format/times.ts";
+import { clock, day, MINUTE, readable, seconds } from "../format/times.ts";
 import { describeWait } from "../format/waits.ts";
 import { countOfDependents, stateOf, stateOfMany, workName } from "../format/words.ts";
 import { Attempts } from "../jobs/attempts.tsx";
@@ -43,10 +43,6 @@ interface Props {
 
 const isUnfinished = ({ status }: Pick<Job, "status">): boolean =>
   status === "pending" || status === "running";
-
-/** The delayed step that alone holds the Job. */
-const awaitedStep = ({ waiting, waits }: Job): WaitRow | undefined =>
-  waiting ? undefined : waits?.find(({ isCurrent }) => isCurrent);
 
 export function JobView(props: {
   readonly namespace: string;
@@ -207,10 +203,14 @@ function Facts({ job, about: { hasQueue } }: Props) {
     Id: job.occurrenceAt && id,
     Handler: hasQueue && <a href={to.handler(work)}>{work}</a>,
     Image: !hasQueue && <span title={work}>{workName(work)}</span>,
-    Group: group && <a href={to.jobList({ namespace, group })}>{group}</a>,
+    Group: group && (
+      <a href={to.jobList({ namespace, group })}>
+        <Name namespace={namespace}>{group}</Name>
+      </a>
+    ),
     Parent: parent && (
       <>
-        <a href={to.job(namespace, parent)}>{parent}</a>{" "}
+        <JobAnchor namespace={namespace} id={parent} />{" "}
         {parentLink?.status && <Status of={stateOf(parentLink.status, parentLink)} />}
       </>
     ),
@@ -287,7 +287,7 @@ function Wait({ job, wait }: { readonly job: Job; readonly wait: NonNullable<Job
   const { reason, message, blockedBy } = wait;
   const text = message.startsWith(`${job.id} `) ? `It${message.slice(job.id.length)}` : message;
   // `whyJob` names the step, but not the error of its last try.
-  const step = awaitedStep(job);
+  const step = job.awaitedStep;
   return (
     <Section name="Why it waits">
       <div class="card job-wait">
@@ -363,7 +363,7 @@ const JobLinks = ({ jobs }: { readonly jobs: readonly JobLink[] }) => (
   <ul class="card job-items">
     {jobs.map((job) => (
       <li key={keyOf(job)} class="job-link">
-        {job.status ? <a href={to.job(job.namespace, job.id)}>{jobLabel(job)}</a> : jobLabel(job)}
+        {job.status ? <JobAnchor {...job} /> : jobLabel(job)}
         {job.status ? (
           <Status of={stateOf(job.status, job)} />
         ) : (

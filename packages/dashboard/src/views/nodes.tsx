@@ -1,7 +1,7 @@
 import { type ContainerStrip, plainText } from "@mesh/views";
-import { useNow } from "../api/connection.ts";
 import { useData } from "../api/data.ts";
 import { Ago, Empty, Loading } from "../components/kit.tsx";
+import { useNow } from "../components/now.ts";
 import { Strip } from "../components/timeline.tsx";
 import { DAY } from "../format/times.ts";
 

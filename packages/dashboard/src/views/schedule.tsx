@@ -1,7 +1,6 @@
 import type { SchedulePage, Strips } from "@mesh/views";
 import { useState } from "preact/hooks";
 import { IF_WORKER_RUNS, useHasNoWorker, usePausedUntil } from "../api/about.ts";
-import { useNow } from "../api/connection.ts";
 import { useData } from "../api/data.ts";
 import { withQuery } from "../api/job-filter.ts";
 import { segmentOf, to } from "../api/links.ts";
@@ -13,13 +12,16 @@ import {
   Empty,
   ErrorMessage,
   ExactTime,
+  JobAnchor,
   Loading,
   Name,
   Status,
 } from "../components/kit.tsx";
+import { useNow } from "../components/now.ts";
 import { RunHistory } from "../components/run-history.tsx";
 import { Ticks } from "../components/ticks.tsx";
 import { Strip } from "../components/timeline.tsx";
+import { describePolicies } from "../format/policies.ts";
 import {
   type Drawn,
   describedZone,
@@ -39,25 +41,9 @@ import {
   shortDay,
   spanText,
 } from "../format/times.ts";
-import { countOfOccurrences, stateOf } from "../format/words.ts";
+import { countOf, countOfOccurrences, stateOf } from "../format/words.ts";
 
 // A schedule's page: its present state, its timelines, its history and its upcoming runs.
-
-/** What happens to an occurrence that comes due while a run is active. */
-const POLICIES: Readonly<Record<string, string>> = {
-  Allow: "Runs may overlap.",
-  Forbid: "While a run is active, the next ones wait, and then start one at a time.",
-  Replace: "A new run deletes one that is active, and waits until it has stopped.",
-  Skip: "While a run is active, new occurrences are skipped.",
-  Queue: "Runs are queued and start one at a time.",
-  Supersede: "A new run stops one that is active, and waits until it has stopped.",
-};
-
-const MISSED: Readonly<Record<string, string>> = {
-  All: "All missed occurrences run after an outage.",
-  Latest: "Only the latest missed occurrence runs after an outage.",
-  None: "Missed occurrences are skipped after an outage.",
-};
 
 export function ScheduleView(props: { readonly route: Router; readonly hasQueue: boolean }) {
   const { route, hasQueue } = props;
@@ -94,8 +80,7 @@ interface Props {
 
 function Header({ row, now }: Props) {
   const { namespace, spec, removedAt } = row;
-  const { suspended, concurrencyPolicy = "Allow" } = spec;
-  const { missed = spec.everySeconds === undefined ? "All" : "Latest", excludedDates = [] } = spec;
+  const { suspended, excludedDates = [] } = spec;
   const isFiltered = spec.monthlyPosition || excludedDates.length || spec.startAt || spec.endAt;
   const zone = describedZone(spec)?.replaceAll("_", " ");
   const { words, idle } = timingOf(row, now);
@@ -125,7 +110,7 @@ function Header({ row, now }: Props) {
       </header>
       <p>
         {words()}
-        {zone && `, in ${zone}`}. {POLICIES[concurrencyPolicy]} {MISSED[missed]}
+        {zone && `, in ${zone}`}. {describePolicies(spec)}
       </p>
       {excludedDates.length > 2 ? (
         <p class="quiet">Excluded dates: {excludedDates.toSorted().join(", ")}</p>
@@ -142,7 +127,7 @@ function Header({ row, now }: Props) {
 
 /** What keeps the schedule from running now, and what has piled up. */
 function State({ row }: Pick<Props, "row">) {
-  const { namespace, spec, problem, removedAt, suspendedAt, passed, behind, waitsFor } = row;
+  const { namespace, spec, problem, removedAt, suspendedAt, passed, waitsFor } = row;
   if (removedAt !== undefined) {
     return (
       <p class="card caution">
@@ -170,17 +155,26 @@ function State({ row }: Pick<Props, "row">) {
           <strong>Waiting</strong> for{" "}
           {waitsFor.status ? (
             <>
-              <a href={to.job(namespace, waitsFor.id)}>{waitsFor.id}</a>{" "}
-              <Status of={stateOf(waitsFor.status, waitsFor)} />
+              <JobAnchor {...waitsFor} /> <Status of={stateOf(waitsFor.status, waitsFor)} />
             </>
           ) : (
-            waitsFor.id
+            <Name namespace={namespace}>{waitsFor.id}</Name>
           )}
-          : {behind ? `${countOfOccurrences(behind)}, due ${spanText(behind)}` : "a requested run"}.
+          {describeBacklog(row)}.
         </p>
       )}
     </>
   );
+}
+
+/** `: 2 occurrences, due from 10:00 to 11:00, and 3 requested runs` */
+function describeBacklog({ behind, requested }: SchedulePage): string {
+  const bound = requested?.countIsExact ? "" : "at least ";
+  const parts = [
+    behind && `${countOfOccurrences(behind)}, due ${spanText(behind)}`,
+    requested && `${bound}${countOf(requested.count, "requested run")}`,
+  ].filter(Boolean);
+  return parts.length === 0 ? "" : `: ${parts.join(", and ")}`;
 }
 
 /** Reading the current decision locks the schedule, so it is requested only while it is open. */

@@ -1,6 +1,5 @@
 import type { About, Attention } from "@mesh/views";
 import { useMemo } from "preact/hooks";
-import { useNow } from "../api/connection.ts";
 import { type ListedSchedule, useContainers } from "../api/containers.ts";
 import { useData } from "../api/data.ts";
 import { foldUidOf } from "../api/folds.ts";
@@ -10,6 +9,7 @@ import { idOf, labelOf } from "../api/schedule-names.ts";
 import { useSchedules } from "../api/schedules.ts";
 import { AllClear, AttentionList } from "../components/attention.tsx";
 import { ActionButton, Loading } from "../components/kit.tsx";
+import { useNow } from "../components/now.ts";
 import { Table } from "../components/schedule-table.tsx";
 import { Legend } from "../components/timeline.tsx";
 import { lastHour, type Span } from "../format/schedule-timing.ts";

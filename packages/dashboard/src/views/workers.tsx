@@ -1,10 +1,10 @@
 import "../styles/records.css";
 import { formatCount, type WorkerRow } from "@mesh/views";
 import { useState } from "preact/hooks";
-import { useNow } from "../api/connection.ts";
 import { useData } from "../api/data.ts";
 import { to } from "../api/links.ts";
 import { Empty, Loading, PausedNote, Time } from "../components/kit.tsx";
+import { useNow } from "../components/now.ts";
 import { useSteadyRows } from "../components/steady.ts";
 import { Usage } from "../components/usage.tsx";
 import { fromNow, SECOND } from "../format/times.ts";

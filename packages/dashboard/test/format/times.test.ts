@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { lateness } from "../../src/format/times.ts";
+import { lateness, rangeText } from "../../src/format/times.ts";
 
 it.each([
   ["09:00:30", 300, /^on time$/],
@@ -9,4 +9,14 @@ it.each([
 ])("a run of 09:00 that starts at %s with spreadSeconds %s shows %s", (time, spread, text) => {
   const run = { origin: "schedule", lastAt: "2027-01-01T09:00Z", startedAt: `2027-01-01T${time}Z` };
   expect(lateness(run, spread)).toMatch(text);
+});
+
+it.each([
+  [6, 7, "Wed 16:53 to today 17:30"],
+  [7, 7, "16:53 to 17:30"],
+  [5, 6, "Tue 16:53 to Wed 17:30"],
+])("on 7 January, a range from day %i to day %i reads %s", (first, last, text) => {
+  const at = (day: number, ...time: number[]) => new Date(2027, 0, day, ...time).getTime();
+  const range = { firstAt: at(first, 16, 53), lastAt: at(last, 17, 30) };
+  expect(rangeText(range, at(7, 18), false)).toBe(text);
 });

@@ -14,7 +14,7 @@ import { isoText, jobPage, type Naming, withHoldups } from "../inspect/job-page.
 import { jobRows } from "../inspect/list.ts";
 import { readHistory } from "../inspect/schedule-history.ts";
 import { readSchedulePage } from "../inspect/schedule-page.ts";
-import { loadMissedSpecs, type RunView, reasonText, runView } from "../inspect/views.ts";
+import { loadMissedSpecs, type RunView, reasonText, runView, specOf } from "../inspect/views.ts";
 import type { ScheduleKey } from "../model/records.ts";
 import { identityOf } from "../model/schedule.ts";
 import { findUnserved } from "../monitor/unserved.ts";
@@ -144,12 +144,15 @@ export const ROUTES: readonly Route[] = [
     const jobIds = await calls.backfill(name, spanOf(query));
     return { jobIds, leftOut: jobIds.leftOut };
   }),
-  post(/^schedules\/([^/]+)\/suspend$/, SCHEDULE, ({ calls }, name, query) =>
-    calls.suspend(name, query).then(empty),
-  ),
-  post(/^schedules\/([^/]+)\/resume$/, RESUME, async ({ calls }, name, query) => {
+  post(/^schedules\/([^/]+)\/suspend$/, SCHEDULE, async (parts, name, query) => {
+    const changed = !(await isSuspended(parts, scheduleOf(name, query)));
+    await parts.calls.suspend(name, query);
+    return { changed };
+  }),
+  post(/^schedules\/([^/]+)\/resume$/, RESUME, async (parts, name, query) => {
     const catchUp = flagOf(query, "catchUp");
-    return { passedOver: await calls.resume(name, { ...query, catchUp }) };
+    const changed = await isSuspended(parts, scheduleOf(name, query));
+    return { changed, passedOver: await parts.calls.resume(name, { ...query, catchUp }) };
   }),
   post(/^schedules\/([^/]+)\/remove$/, SCHEDULE, ({ calls }, name, query) =>
     calls.remove(name, query).then(empty),
@@ -169,6 +172,14 @@ export const ROUTES: readonly Route[] = [
 
 const scheduleOf = (name: string, query: Query): ScheduleKey =>
   identityOf(namespaceOf(query), name, query.key);
+
+async function isSuspended(
+  { ready }: ApiParts,
+  { namespace, name }: ScheduleKey,
+): Promise<boolean> {
+  const [record] = await (await ready()).store.listSchedules({ namespace, name, limit: 1 });
+  return record !== undefined && specOf(record.state)?.suspended === true;
+}
 
 const MAX_LIMIT = 1000;
 

@@ -23,6 +23,7 @@ import type { ListedRun, RunCount, Steps } from "../stores/listing.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { cached } from "./cache.ts";
 import { type DependentsOf, readDependents } from "./dependents.ts";
+import { countFilled, findFilledMarks, readFilledTimes } from "./filled-gaps.ts";
 import { isoText, type Naming, PLAIN } from "./job-page.ts";
 import { caughtUpTest, mergedTest } from "./merged-occurrences.ts";
 import {
@@ -242,24 +243,20 @@ async function findMissed(
   return { runs, isComplete: false };
 }
 
-/** The missed occurrences that have not been backfilled. */
+/** The missed occurrences that are not filled. */
 async function missedOf(
   { store }: Runtime,
   { state }: ScheduleRecord,
   runs: readonly ListedRun[],
   isComplete: boolean,
 ): Promise<Attention | undefined> {
-  const [newest, oldest] = [runs[0], runs.at(-1)];
-  if (newest === undefined || oldest === undefined) return undefined;
-  const { scheduleUid, lastAt } = newest.row;
-  // Unlike `until`, a cursor lets the store seek past the runs that came afterwards.
-  const after = { lastAt: lastAt + 1, scheduleUid: "", origin: "" };
-  const span = { since: oldest.row.firstAt, until: lastAt, after };
-  const later = await store.listRuns({ scheduleUid, outcome: "create", ...span, limit: 10_000 });
-  const done = new Set(later.map(({ row }) => row.lastAt));
-  const count = runs.reduce((sum, { row }) => sum + row.count, 0);
-  const left = count - countWithin(runs, done);
-  const open = runs.filter(({ row }) => row.count > 1 || !done.has(row.lastAt));
+  const [newest] = runs;
+  if (newest === undefined) return undefined;
+  const gaps = runs.map(({ row }) => row);
+  const filled = await readFilledTimes(store, newest.row.scheduleUid, gaps);
+  const countLeft = ({ row }: ListedRun): number => row.count - countFilled(row, filled);
+  const left = sumOf(runs, countLeft);
+  const open = runs.filter((run) => countLeft(run) > 0);
   const [last, first] = [open[0], open.at(-1)];
   if (left <= 0 || last === undefined || first === undefined) return undefined;
   return {
@@ -274,26 +271,6 @@ async function missedOf(
     message: whyNotRun(last, specOf(state)),
   };
 }
-
-/** How many of the instants lie within one of the rows. Both are in order, newest first. */
-function countWithin(runs: readonly ListedRun[], instants: Iterable<Instant>): number {
-  let count = 0;
-  let i = 0;
-  for (const at of instants) {
-    while (at < (runs[i]?.row.firstAt ?? -Infinity)) i += 1;
-    if (at <= (runs[i]?.row.lastAt ?? -Infinity)) count += 1;
-  }
-  return count;
-}
-
-/** The backfills that are known to lie within a gap. Each occurrence has at most one. */
-const countBackfills = (
-  marks: readonly RunCount[] = [],
-  gap: Pick<RunCount, "firstAt" | "lastAt">,
-): number =>
-  sumOf(marks, ({ isBackfill, firstAt, lastAt, count }) =>
-    isBackfill && gap.firstAt <= firstAt && lastAt <= gap.lastAt ? count : 0,
-  );
 
 /** A schedule with more marks than this has no room to show how long its runs took. */
 const DRAWN = 60;
@@ -338,7 +315,12 @@ async function findStrips(
   const lostNodes = jobs.some(isRemote) ? await naming.lostNodes?.() : undefined;
   const wanted = new Set(keys.map(keyText));
   const specs = await loadMissedSpecs(runtime, [...counts.values()].flat());
-  const markOf = ({ namespace, jobId, count, ...mark }: RunCount): Mark => {
+  const filled = new Set<RunCount>();
+  for (const [uid, marks] of counts) {
+    for (const mark of await findFilledMarks(store, uid, marks)) filled.add(mark);
+  }
+  const markOf = (mark: RunCount): Mark => {
+    const { namespace, jobId, count } = mark;
     const { outcome, status, reason, firstAt, lastAt } = mark;
     const kind = outcome === "create" ? ((status ?? "succeeded") as JobStatus) : outcome;
     const spec = specs.get(mark.scheduleUid);
@@ -347,7 +329,7 @@ async function findStrips(
         ? {}
         : {
             why: whyNotRun({ row: { jobId, reason } }, spec),
-            isFilled: countBackfills(counts.get(mark.scheduleUid), mark) >= count || undefined,
+            isFilled: filled.has(mark) || undefined,
           };
     const job = known.get(keyText({ namespace, id: jobId ?? "" }));
     const isDeleted = !job && wanted.has(keyText({ namespace, id: jobId ?? "" }));

@@ -1,7 +1,13 @@
 import type { Check, Instant } from "@mesh/input";
 import { flag, isInstant, mapOf, oneOf, problem, quote, wholeNumber } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
-import { JOB_FILTERS, type JobFilterField, summarizeError, withoutFrames } from "@mesh/views";
+import {
+  inNamespace,
+  JOB_FILTERS,
+  type JobFilterField,
+  summarizeError,
+  withoutFrames,
+} from "@mesh/views";
 import { typeError } from "../errors/errors.ts";
 import { lastErrorOf } from "../jobs/error-pattern.ts";
 import { earliest } from "../model/collections.ts";
@@ -9,7 +15,7 @@ import type { When } from "../model/enqueued-job.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
 import { factsOf, storedState } from "../model/job-state.ts";
 import { isRetrying, queuedStateOf } from "../model/phase.ts";
-import { type JobRecord, keyText } from "../model/records.ts";
+import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import type { WorkSpec } from "../model/spec.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { type JobPosition, type JobScan, matchesOptional } from "../stores/listing.ts";
@@ -225,7 +231,8 @@ export function selectionOf({ store, redactor }: Runtime, filter: ResolvedFilter
     const state = stateOf(record);
     return waiting === "queued" ? state !== "snoozed" : state === waiting;
   };
-  const searchHint = filter.search && hintOf(filter.search);
+  // A store looks for the hint in the id, but not in the namespace.
+  const searchHint = search && hintOf(parseQualifiedId(search)?.id ?? search);
   const parent = filter.parent === undefined ? undefined : { id: filter.parent };
   const namespace = (unique ?? parent) === undefined ? filter.namespace : namespaceOf(filter);
   const optional = { parent, works, due: isDue === undefined ? undefined : { isDue, at: now } };
@@ -255,6 +262,12 @@ export function selectionOf({ store, redactor }: Runtime, filter: ResolvedFilter
   };
 }
 
+/** Reads a search as `namespace/id`, which is how a row shows a Job of another namespace. */
+export function parseQualifiedId(search: string): JobKey | undefined {
+  const [, namespace, id] = /^([a-z\d-]*)\/(.*)$/s.exec(search) ?? [];
+  return namespace === undefined || id === undefined ? undefined : { namespace, id };
+}
+
 /** The longest part that JSON does not escape and that every database lowercases alike. */
 function hintOf(search: string): string | undefined {
   const parts = search.replaceAll('": ', '"').match(/[\w .:@/-]+/g) ?? [];
@@ -272,6 +285,8 @@ function contains(
   if (needsWholeGroup ? group === search : group?.includes(search)) return true;
   const has = (value: string): boolean => value.toLowerCase().includes(search);
   if (has(record.id)) return true;
+  if (searchesRow && search.includes("/") && has(inNamespace(record.namespace, record.id)))
+    return true;
   if (!storedState(record).tasks?.some(({ message = "" }) => has(withoutFrames(message))))
     return false;
   if (!searchesRow) return true;

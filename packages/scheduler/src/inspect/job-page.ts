@@ -1,7 +1,16 @@
 import { scheduleOfRun } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
-import type { At, Attempt, JobLink, JobPage, JobRow, QueueJobPage, RunRow } from "@mesh/views";
+import type {
+  At,
+  Attempt,
+  JobLink,
+  JobPage,
+  JobRow,
+  QueueJobPage,
+  RunRow,
+  WaitRow,
+} from "@mesh/views";
 import { unknownJob } from "../errors/errors.ts";
 import { readAttempts } from "../jobs/attempts.ts";
 import { factsOf, parentOf, readJob, type WorkState } from "../model/job-state.ts";
@@ -11,13 +20,7 @@ import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/record
 import { scheduleLabel } from "../model/schedule.ts";
 import type { WorkSpec } from "../model/spec.ts";
 import { decodeOutcome } from "../model/values.ts";
-import {
-  callPrefixOf,
-  describeWaits,
-  mayBePromoted,
-  waitingSince,
-  waitsOf,
-} from "../model/waits.ts";
+import { callPrefixOf, describeWaits, waitingSince, waitsOf } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { readRelations } from "./dependents.ts";
@@ -77,11 +80,20 @@ export function jobRow(record: JobRecord, naming: Naming, now: Instant): JobRow 
     group,
     priority,
     dueAt: waits.length > 0 ? undefined : isoIfKnown(dueAtOf(record)),
-    canPromote: mayBePromoted(record, now) || undefined,
     waiting: waits.length > 0 ? describeWaits(waits) : undefined,
     ...holdupOf(record, now),
     parent: parentOf(record)?.id,
   };
+}
+
+/** What delays a row's Job, given the wait for which its steps say that it is suspended. */
+export function delayFieldsOf(
+  { dueAt }: JobRow,
+  wait: WaitRow | undefined,
+  now: Instant,
+): Pick<JobRow, "awaitedStep" | "canPromote"> {
+  if (dueAt === undefined || Date.parse(dueAt) <= now) return {};
+  return wait === undefined ? { canPromote: true } : { awaitedStep: wait };
 }
 
 /** The fields that refine the status of a Job that is suspended, or whose worker is lost. */
@@ -136,10 +148,13 @@ export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<Queue
   const relationsOf = await readRelations(store, [record]);
   const waits = waitRowsOf(record, entries, store.now());
   const page = await pageOfJob(runtime, PLAIN, record);
-  const isDelayed = page.dueAt !== undefined && !isDue(record, store.now());
   return {
     ...page,
-    canPromote: (isDelayed && !waits.some(({ isCurrent }) => isCurrent)) || undefined,
+    ...delayFieldsOf(
+      page,
+      waits.find(({ isCurrent }) => isCurrent),
+      store.now(),
+    ),
     ...relationsOf(record),
     result,
     resultError,

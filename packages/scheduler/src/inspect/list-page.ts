@@ -1,4 +1,12 @@
-import type { FailureGroup, FailureGroups, JobList, JobStatus, JobTotals } from "@mesh/views";
+import type {
+  FailureGroup,
+  FailureGroups,
+  JobList,
+  JobRow,
+  JobStatus,
+  JobTotals,
+} from "@mesh/views";
+import { excerpt } from "@mesh/views";
 import { lastErrorOf } from "../jobs/error-pattern.ts";
 import { sumOf } from "../model/collections.ts";
 import { storedState } from "../model/job-state.ts";
@@ -13,19 +21,19 @@ import {
   type DashboardFilter,
   formatCursor,
   indexInJson,
+  parseQualifiedId,
   type ResolvedFilter,
   selectionOf,
 } from "./filter.ts";
-import { isoText, jobRow, type Naming, PLAIN, readNodeHoldups } from "./job-page.ts";
+import { delayFieldsOf, isoText, jobRow, type Naming, PLAIN, readNodeHoldups } from "./job-page.ts";
 import { countJobs, findJobs, NO_JOBS, sumCounts } from "./list.ts";
 import { knownRecords, resolveFilter } from "./queue-names.ts";
+import { awaitedStep } from "./step-entries.ts";
 import { asWoken } from "./woken.ts";
 
 // The dashboard's Job list: a page, the counts on its tabs, and the failures by error.
 
 const PREVIEW_LENGTH = 200;
-/** How much of an input precedes the match of a search. A narrow row shows little more. */
-const PREVIEW_LEAD = 16;
 export const MAX_GROUPS = 50;
 /** The most Jobs whose errors one request reads. Their long histories make them slow to read. */
 export const MAX_ERRORS_READ = 1_500;
@@ -42,15 +50,19 @@ export async function readJobList(
   const shown = [...(query.cursor === undefined ? byId : []), ...others];
   const relationsOf = await readRelations(runtime.store, naming === PLAIN ? shown : []);
   const nodeHoldupOf = await readNodeHoldups(naming, shown, runtime.store.now());
-  const items = (await asWoken(runtime.store, shown)).map((stored) => {
-    const record = runtime.redactor?.job(stored) ?? stored;
-    return {
-      ...jobRow(record, naming, runtime.store.now()),
+  const { store, redactor } = runtime;
+  const items: JobRow[] = [];
+  for (const stored of await asWoken(store, shown)) {
+    const record = redactor?.job(stored) ?? stored;
+    const row = jobRow(record, naming, store.now());
+    items.push({
+      ...row,
+      ...delayFieldsOf(row, await awaitedStep(store, record), store.now()),
       ...nodeHoldupOf(record),
       ...relationsOf(record),
       inputPreview: naming === PLAIN ? previewOf(record, query.search) : undefined,
-    };
-  });
+    });
+  }
   return {
     items,
     cursor: next && formatCursor(next),
@@ -58,20 +70,22 @@ export async function readJobList(
   };
 }
 
-/** A search for a whole id finds its Job at any age. */
+/** A search for a whole id, with or without its namespace, finds its Job at any age. */
 async function findById(runtime: Runtime, filter: ResolvedFilter): Promise<readonly JobRecord[]> {
   if (filter.search === undefined) return [];
-  const key = { namespace: namespaceOf(filter), id: filter.search };
+  const qualified = parseQualifiedId(filter.search);
+  const keys = [
+    { namespace: namespaceOf(filter), id: filter.search },
+    ...(qualified ? [qualified] : []),
+  ];
   const { scan, matches } = selectionOf(runtime, filter);
-  return (await runtime.store.loadJobs([key])).filter((job) => isInScan(job, scan) && matches(job));
+  return (await runtime.store.loadJobs(keys)).filter((job) => isInScan(job, scan) && matches(job));
 }
 
 function previewOf({ spec }: JobRecord, search = ""): string | undefined {
   const json: string | undefined = JSON.stringify(JSON.parse(spec).input);
   if (json === undefined) return undefined;
-  const start = Math.max(0, (indexInJson(json, search.toLowerCase()) ?? 0) - PREVIEW_LEAD);
-  const end = start + PREVIEW_LENGTH;
-  return `${start > 0 ? "…" : ""}${json.slice(start, end)}${end < json.length ? "…" : ""}`;
+  return excerpt(json, indexInJson(json, search.toLowerCase()) ?? 0, PREVIEW_LENGTH);
 }
 
 /** The counts by status. `failure` narrows only that of the failed Jobs. */

@@ -3,7 +3,7 @@ import { timetable } from "@mesh/cron";
 import type { LedgerRecord, ScheduleRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { ListedRun } from "../stores/listing.ts";
-import { specOf, summaryOf } from "./views.ts";
+import { specOf, summaryOf, unlessInvalid } from "./views.ts";
 
 /** The policies under which an occurrence waits for the previous run. */
 const WAITING_POLICIES: ReadonlySet<string | undefined> = new Set(["Forbid", "Queue", "Supersede"]);
@@ -28,7 +28,8 @@ export async function mergedTest(
     if (endOf(previous) < row.lastAt) return false;
     if (row.reason === "missed") return true;
     // A deadline can also expire the newest occurrence, and then no run replaces them.
-    return (nextAfter(spec, row.lastAt, zones) ?? Infinity) <= row.decidedAt;
+    const nextAt = unlessInvalid(() => timetable(spec, { zones }).first(row.lastAt));
+    return (nextAt ?? Infinity) <= row.decidedAt;
   };
 }
 
@@ -55,15 +56,6 @@ function mergingSpecOf(state: string): ScheduleState["spec"] | undefined {
   const spec = specOf(state);
   const merges = spec?.missed === "Latest" && WAITING_POLICIES.has(spec.concurrencyPolicy);
   return merges ? spec : undefined;
-}
-
-function nextAfter(spec: ScheduleState["spec"], at: number, zones: Runtime["zones"]) {
-  try {
-    return timetable(spec, { zones }).first(at);
-  } catch {
-    // So is an unknown time zone.
-    return undefined;
-  }
 }
 
 const endOf = ({ job }: ListedRun): number => (job && summaryOf(job).endedAt) ?? Infinity;

@@ -1,24 +1,17 @@
-import {
-  type ActiveRun,
-  type Decision,
-  parseEvidence,
-  replayDecision,
-  type ScheduleState,
-} from "@mesh/concurrency";
-import { planBackfill } from "@mesh/concurrency/internal";
+import type { ScheduleState } from "@mesh/concurrency";
+import { planBackfill, provesGap } from "@mesh/concurrency/internal";
 import { timetable } from "@mesh/cron";
 import { type Instant, quote } from "@mesh/input";
-import { FOREVER, type HistoryRow, type RunCause } from "@mesh/views";
+import { FOREVER, type HistoryRow, type RunRow } from "@mesh/views";
 import { typeError } from "../errors/errors.ts";
-import { isBlocked } from "../model/phase.ts";
-import type { LedgerRecord, Pause, ScheduleKey, ScheduleRecord } from "../model/records.ts";
+import type { LedgerRecord, Pause, ScheduleKey } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { MAX_RUNS } from "../schedules/manual-runs.ts";
-import type { ListedRun } from "../stores/listing.ts";
-import type { InternalStore } from "../stores/store.ts";
 import { cached } from "./cache.ts";
-import { isoText, linksTo } from "./job-page.ts";
-import { findSchedule, occurrencesOf, unlessInvalid } from "./schedule-page.ts";
+import { countFilled, filledTimes, MAX_FILLS } from "./filled-gaps.ts";
+import { isoText } from "./job-page.ts";
+import { readCauses } from "./run-causes.ts";
+import { findSchedule, occurrencesOf } from "./schedule-page.ts";
 import {
   ownExitCode,
   type RunView,
@@ -26,6 +19,7 @@ import {
   reasonText,
   runView,
   summaryOf,
+  unlessInvalid,
   whyNotRun,
 } from "./views.ts";
 
@@ -39,11 +33,9 @@ export interface HistoryQuery {
   readonly limit: number;
 }
 
-type Row = RunView &
-  Pick<HistoryRow, "why" | "restartedAt" | "isDeleted" | "causes" | "filled" | "fillable">;
-type Cause = Omit<RunCause, "namespace">;
+type Row = RunView & Pick<HistoryRow, "why" | Exclude<keyof HistoryRow, keyof RunRow>>;
 
-/** The most occurrences of one gap, and the most runs within a page's gaps, that are examined. */
+/** The most occurrences of one gap that are examined. */
 const MAX_EXAMINED = 10 * MAX_RUNS;
 
 export async function readHistory(
@@ -53,7 +45,7 @@ export async function readHistory(
 ): Promise<{ readonly items: readonly Row[]; readonly cursor?: string | undefined }> {
   const { store } = runtime;
   const schedule = await findSchedule(store, key);
-  const { uid: scheduleUid, namespace } = schedule;
+  const { uid: scheduleUid } = schedule;
   const { limit } = query;
   const after = { ...positionOf(query), scheduleUid };
   const read = await store.listRuns({ scheduleUid, after, limit: limit + 1 });
@@ -61,39 +53,34 @@ export async function readHistory(
   const last = read.length > limit ? page.at(-1)?.row : undefined;
   const gaps = page.map(({ row }) => row).filter(isGap);
   const state = readableState(schedule.state);
-  const decisions = await readDecisions(store, gaps);
   const rows = [...page.map(({ row }) => row), ...(await readFillsAfter(runtime, gaps, last))];
-  const pause = gaps.some(isMissed) ? await store.lastPause() : undefined;
-  const causes = page.map((run) => causesOf(run, schedule, decisions, read));
-  const ids = [...new Set(causes.flat().map(({ id }) => id))];
-  const links = new Map((await linksTo(store, namespace, ids)).map((link) => [link.id, link]));
+  const fills = filledTimes(rows);
+  const pause = await store.lastPause();
+  const causes = await readCauses(store, schedule, page, read);
   const canBackfill = state !== undefined && schedule.deletedAt === undefined;
   const items = page.map((run, i): Row => {
     const { row, job } = run;
-    const why = isGap(row) ? whyNotRun(run, state?.spec) : reasonText(row.reason, undefined);
-    const linked = causes[i]?.map((cause) => ({ namespace, ...cause, ...links.get(cause.id) }));
+    const filled = countFilled(row, fills);
     const summary = job && summaryOf(job);
     const restartedAt = summary?.restartedAt;
     return {
       ...runView(run),
       restartedAt: restartedAt === undefined ? undefined : isoText(restartedAt),
       ...(summary && { exitCode: ownExitCode(summary) }),
-      why: why + duringPause(row, pause),
+      why: isGap(row) ? whyNotRun(run, state?.spec) : reasonText(row.reason, undefined),
+      pause: pauseDuring(row, pause),
       isDeleted: (row.jobId !== undefined && job === undefined) || undefined,
-      causes: linked?.length ? linked : undefined,
-      filled: isGap(row) ? countFilled(row, rows) : undefined,
-      fillable:
-        isGap(row) && canBackfill
-          ? unlessInvalid(() => fillableOf(runtime, state, row, rows))
-          : undefined,
+      causes: causes[i]?.length ? causes[i] : undefined,
+      filled: isGap(row) ? filled : undefined,
+      ...(isGap(row) &&
+        canBackfill &&
+        unlessInvalid(() => backfillOf(runtime, state, { ...row, filled }, rows))),
     };
   });
   return { items, cursor: last && `${last.lastAt}/${last.origin}` };
 }
 
 const isGap = ({ outcome }: LedgerRecord): boolean => outcome !== "create";
-const isMissed = ({ reason }: LedgerRecord): boolean =>
-  reason === "missed" || reason === "deadline";
 
 function positionOf({
   cursor,
@@ -105,75 +92,13 @@ function positionOf({
   throw typeError("invalidArgument", `${quote(cursor)} is not a cursor of this list: leave it out`);
 }
 
-/** Only the latest pause of all schedules is stored. */
-function duringPause(row: LedgerRecord, pause: Pause | undefined): string {
-  const { since = Infinity, until = -Infinity } = pause ?? {};
-  const isDuring = isMissed(row) && since <= row.firstAt && row.lastAt <= until;
-  return isDuring ? "; all schedules were paused" : "";
+/** The pause of all schedules in which occurrences of this row came due. Only the last is stored. */
+function pauseDuring(row: LedgerRecord, pause: Pause | undefined): HistoryRow["pause"] {
+  if (pause === undefined || row.origin !== "schedule") return undefined;
+  const { since, until } = pause;
+  const overlaps = since <= row.lastAt && row.firstAt <= until && until <= row.decidedAt;
+  return overlaps ? { since: isoText(since), until: isoText(until) } : undefined;
 }
-
-/** The decisions that made these gaps, by their time, while their evidence is kept. */
-async function readDecisions(
-  store: InternalStore,
-  gaps: readonly LedgerRecord[],
-): Promise<ReadonlyMap<string, readonly Decision[]>> {
-  const [gap] = gaps;
-  if (gap === undefined) return new Map();
-  const times = gaps.map(({ decidedAt }) => decidedAt);
-  const span = { from: Math.min(...times), through: Math.max(...times) };
-  const decisions = (await store.listEvidence(gap.scheduleUid, span)).flatMap(
-    (text) => unlessInvalid(() => replayDecision(parseEvidence(JSON.parse(text)))) ?? [],
-  );
-  return Map.groupBy(decisions, ({ evidence }) => `${evidence.now}`);
-}
-
-/** The reasons of the gaps that an active run can cause. */
-const BEHIND_A_RUN: readonly string[] = ["activeRun", "deadline", "missed"];
-
-function causesOf(
-  { row, job }: ListedRun,
-  { blockedBy }: ScheduleRecord,
-  decisions: ReadonlyMap<string, readonly Decision[]>,
-  runs: readonly ListedRun[],
-): readonly Cause[] {
-  if (!isGap(row)) {
-    return job && isBlocked(job) && blockedBy ? [{ relation: "turn", id: blockedBy }] : [];
-  }
-  const decision = decisions
-    .get(`${row.decidedAt}`)
-    ?.find(({ outcomes }) => outcomes.some((one) => "lastAt" in one && one.lastAt === row.lastAt));
-  const { concurrencyPolicy = "Allow", missed } = decision?.evidence.schedule.spec ?? {};
-  const mayBlock = decision
-    ? BEHIND_A_RUN.includes(row.reason) && !["Allow", "Replace"].includes(concurrencyPolicy)
-    : row.reason === "activeRun";
-  const { active: beside = [] } = decision?.evidence ?? {};
-  const active = !mayBlock ? [] : beside.length > 0 ? beside : activeAt(row.lastAt, runs);
-  const isReplaced =
-    ["olderStarted", "newerDue"].includes(row.reason) ||
-    (row.reason === "missed" && missed === "Latest");
-  const created = decision?.outcomes.filter((one) => one.outcome === "create") ?? [];
-  return [
-    ...active.map(
-      ({ id, occurrenceAt }): Cause => ({
-        relation: "active",
-        id,
-        at: occurrenceAt === undefined ? undefined : isoText(occurrenceAt),
-      }),
-    ),
-    ...(isReplaced ? created : []).map(
-      ({ runName, at }): Cause => ({ relation: "instead", id: runName, at: isoText(at) }),
-    ),
-  ];
-}
-
-/** The runs whose Jobs show that they were active. A decision after their end does not list them. */
-const activeAt = (at: Instant, runs: readonly ListedRun[]): readonly ActiveRun[] =>
-  runs.flatMap(({ row, job }) => {
-    const { firstStartedAt = Infinity, endedAt = Infinity } = job ? summaryOf(job) : {};
-    return job && firstStartedAt <= at && at < endedAt
-      ? { id: job.id, status: "running", occurrenceAt: row.lastAt }
-      : [];
-  });
 
 /** The runs within these gaps that come after the page's `last` row. */
 async function readFillsAfter(
@@ -185,16 +110,28 @@ async function readFillsAfter(
   if (last === undefined || last.lastAt < since) return [];
   const { scheduleUid, lastAt, origin } = last;
   const after = { scheduleUid, lastAt, origin };
-  const filter = { scheduleUid, outcome: "create", since, after, limit: MAX_EXAMINED } as const;
+  const filter = { scheduleUid, outcome: "create", since, after, limit: MAX_FILLS } as const;
   return cached(runtime, JSON.stringify(filter), async () =>
     (await runtime.store.listRuns(filter)).map(({ row }) => row),
   );
 }
 
-function countFilled({ firstAt, lastAt }: LedgerRecord, rows: readonly LedgerRecord[]): number {
-  const repairs = rows.filter(({ origin }) => /^(backfill|rerun):/.test(origin));
-  const times = repairs.map((row) => row.lastAt).filter((at) => firstAt <= at && at <= lastAt);
-  return new Set(times).size;
+/** What a backfill can run of a gap, or else why it cannot run the rest. */
+function backfillOf(
+  runtime: Runtime,
+  state: ScheduleState,
+  gap: LedgerRecord & { readonly filled: number },
+  rows: readonly LedgerRecord[],
+): Pick<HistoryRow, "fillable" | "whyUnfillable"> {
+  const fillable = fillableOf(runtime, state, gap, rows);
+  if (fillable !== undefined) return { fillable };
+  if (gap.filled >= gap.count || gap.reason === "excluded") return {};
+  if (gap.reason === "restored") return { whyUnfillable: "it may have run before the restore" };
+  if (gap.decidedAt < runtime.store.now() - runtime.keep.ledgerMs) {
+    return { whyUnfillable: "the runs of that time are no longer kept" };
+  }
+  const hasChanged = !provesGap(gap, timetable(state.spec, { zones: runtime.zones }));
+  return hasChanged ? { whyUnfillable: "the schedule's times have changed since" } : {};
 }
 
 /** What `backfill` would run of a gap, in a range that it accepts. */

@@ -10,7 +10,7 @@ import type { Runtime } from "../runtime/context.ts";
 import { unknownSchedule } from "../schedules/edit.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { isoText, linksTo } from "./job-page.ts";
-import { readableState, scheduleView } from "./views.ts";
+import { readableState, scheduleView, unlessInvalid } from "./views.ts";
 
 // The present state of one schedule: what has passed during its pause, and what waits for a run.
 
@@ -18,6 +18,8 @@ import { readableState, scheduleView } from "./views.ts";
 const MAX_COUNTED = 10_000;
 /** The most removed schedules of one name that are searched for the latest. */
 const MAX_REMOVED = 100;
+/** The most blocked runs that are read to count the requested ones. */
+const MAX_BLOCKED = 100;
 
 export async function readSchedulePage(runtime: Runtime, key: ScheduleKey): Promise<SchedulePage> {
   const { store, zones } = runtime;
@@ -36,9 +38,20 @@ export async function readSchedulePage(runtime: Runtime, key: ScheduleKey): Prom
     suspendedAt: state?.suspendedAt === undefined ? undefined : isoText(state.suspendedAt),
     passed: passed?.passedOver && occurrencesOf(passed.passedOver),
     behind: behind && occurrencesOf(behind),
+    requested: await countRequested(store, record),
     waitsFor:
       waitsFor === undefined ? undefined : (await linksTo(store, key.namespace, [waitsFor]))[0],
   };
+}
+
+async function countRequested(
+  store: InternalStore,
+  record: ScheduleRecord,
+): Promise<SchedulePage["requested"]> {
+  if (record.blockedBy === undefined) return undefined;
+  const blocked = await store.blockedRuns([record], MAX_BLOCKED + 1);
+  const count = blocked.slice(0, MAX_BLOCKED).filter(isRequestedRun).length;
+  return count === 0 ? undefined : { count, countIsExact: blocked.length <= MAX_BLOCKED };
 }
 
 /** The schedule with this name, or else the last one that had it. */
@@ -113,13 +126,4 @@ function backlogOf(
   if (firstAt === undefined || lastAt === undefined) return undefined;
   const count = Math.min(all.length, MAX_COUNTED);
   return { firstAt, lastAt, count, countIsExact: count === all.length };
-}
-
-/** A schedule that cannot be evaluated, as with an unknown zone, reports that as its `problem`. */
-export function unlessInvalid<T>(evaluate: () => T): T | undefined {
-  try {
-    return evaluate();
-  } catch {
-    return undefined;
-  }
 }

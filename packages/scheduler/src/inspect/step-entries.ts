@@ -98,12 +98,17 @@ export function waitRowsOf(
   });
 }
 
-/** The delayed step, or the step's next try, for which a snoozed Job is suspended. */
+/**
+ * The delayed step, or the step's next try, for which a Job is suspended. Only a Job that is snoozed
+ * and waits for no message or children costs a statement.
+ */
 export async function awaitedStep(
   store: InternalStore,
   job: JobRecord,
 ): Promise<WaitRow | undefined> {
-  const rows = waitRowsOf(job, await store.jobData.read(job, "step"), store.now());
+  const now = store.now();
+  if (waitingSince(job, now) === undefined || waitsOf(job, now).length > 0) return undefined;
+  const rows = waitRowsOf(job, await store.jobData.read(job, "step"), now);
   return rows.find(({ isCurrent }) => isCurrent);
 }
 

@@ -1,11 +1,14 @@
 import {
   explainReason,
+  isScheduleSpecError,
+  isScheduleStateError,
   nextOccurrenceOf,
   type OutcomeReason,
   parseScheduleState,
   type ScheduleSpec,
   type ScheduleState,
 } from "@mesh/concurrency";
+import { isCronSyntaxError, isTimeZoneError } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import { failureReasonOf, type JobStatus } from "@mesh/jobs";
 import { firstStartsOf } from "@mesh/jobs/internal";
@@ -165,6 +168,21 @@ export function readableState(state: string): ScheduleState | undefined {
   } catch {
     // An unreadable schedule is a problem of its own.
     return undefined;
+  }
+}
+
+const INVALID = [isCronSyntaxError, isTimeZoneError, isScheduleSpecError, isScheduleStateError];
+
+/**
+ * Undefined if a stored schedule cannot be evaluated, as with an unknown time zone: the schedule
+ * reports that as its `problem`. Any other error is a bug, and is thrown.
+ */
+export function unlessInvalid<T>(evaluate: () => T): T | undefined {
+  try {
+    return evaluate();
+  } catch (error) {
+    if (INVALID.some((isKind) => isKind(error))) return undefined;
+    throw error;
   }
 }
 

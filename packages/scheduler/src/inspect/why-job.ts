@@ -3,6 +3,7 @@ import { decideWait, type WaitFacts, type WaitReason } from "@mesh/concurrency/i
 import { type Instant, quote } from "@mesh/input";
 import { deadlineOf, type JobWaitFor, type Snooze } from "@mesh/jobs";
 import { startWindowMs } from "@mesh/jobs/internal";
+import { inNamespace } from "@mesh/views";
 import { decideForJob } from "../jobs/blocked-jobs.ts";
 import { isWaitOver } from "../jobs/notices.ts";
 import { MISSES_DEADLINE } from "../model/events.ts";
@@ -111,7 +112,7 @@ export async function explainJobWait(
     describeWait(reason, {
       work,
       queue: queue.isShared ? `the queue ${name}` : work,
-      group: job.spec.group,
+      group: job.spec.group && inNamespace(record.namespace, job.spec.group),
       snooze: job.snooze,
       limits,
       ownLimits: group?.ownLimits,
@@ -218,9 +219,8 @@ async function explainDependencies(store: InternalStore, record: JobRecord): Pro
   const { blockedBy } = decision;
   const failed = blockedBy.find(({ status }) => status === "failed");
   const others = blockedBy.length > 1 ? ` and ${blockedBy.length - 1} more` : "";
-  const cause = failed
-    ? `${failed.id}, which has failed: retry it, or cancel this Job`
-    : `${blockedBy[0]?.id}${others}`;
+  const name = inNamespace(record.namespace, (failed ?? blockedBy[0])?.id ?? "");
+  const cause = failed ? `${name}, which has failed: retry it, or cancel this Job` : name + others;
   const ids = blockedBy
     .map(({ id }) => id)
     .sort()

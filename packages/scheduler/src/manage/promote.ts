@@ -1,6 +1,6 @@
 import { awaitedStep } from "../inspect/step-entries.ts";
 import type { JobRecord } from "../model/records.ts";
-import { waitingSince, waitsOf } from "../model/waits.ts";
+import { waitsOf } from "../model/waits.ts";
 import { promotion } from "../model/writes.ts";
 import type { InternalStore } from "../stores/store.ts";
 import type { WriteOf } from "./rewrite.ts";
@@ -21,11 +21,7 @@ export async function withoutStepWaits(
   store: InternalStore,
   jobs: readonly JobRecord[],
 ): Promise<readonly JobRecord[]> {
-  const now = store.now();
   const kept: JobRecord[] = [];
-  for (const job of jobs) {
-    const mayWait = waitingSince(job, now) !== undefined && waitsOf(job, now).length === 0;
-    if (!mayWait || (await awaitedStep(store, job)) === undefined) kept.push(job);
-  }
+  for (const job of jobs) if ((await awaitedStep(store, job)) === undefined) kept.push(job);
   return kept;
 }

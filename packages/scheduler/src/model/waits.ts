@@ -1,7 +1,7 @@
 import { type Instant, quote } from "@mesh/input";
 import type { JobWaitFor, Snooze } from "@mesh/jobs";
 import { placeInQueue } from "@mesh/jobs/internal";
-import { factsOf, readJob, refusalsOf, storedState } from "./job-state.ts";
+import { factsOf, readJob, storedState } from "./job-state.ts";
 import { delayOf, dueAtOf } from "./phase.ts";
 import type { JobRecord, JobWrite } from "./records.ts";
 import { promotion } from "./writes.ts";
@@ -27,16 +27,6 @@ export function waitsOf(job: JobRecord, now: Instant): readonly JobWaitFor[] {
  */
 export function waitingSince(job: JobRecord, now: Instant): Instant | undefined {
   return (dueAtOf(job) ?? now) <= now ? undefined : storedState(job).tasks?.at(-1)?.snoozedAt;
-}
-
-/**
- * Whether the Job is delayed by something that `promote` ends, as far as its record tells: a
- * suspended Job must have snoozed or hit a rate limit. `withoutStepWaits` reads its steps too.
- */
-export function mayBePromoted(job: JobRecord, now: Instant): boolean {
-  if (waitingSince(job, now) === undefined) return (dueAtOf(job) ?? now) > now;
-  const { count = 0, waits } = storedState(job).job?.snooze ?? {};
-  return !waits?.length && (count > 0 || refusalsOf(job) !== undefined);
 }
 
 /** Since when a due Job has been due. `wakeUp` gives it an earlier `dueAt`, to keep its place. */

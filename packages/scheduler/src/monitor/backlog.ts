@@ -1,5 +1,5 @@
 import type { WaitReason } from "@mesh/concurrency/internal";
-import { type Backlog, type BacklogCause, formatCount } from "@mesh/views";
+import { type Backlog, type BacklogCause, formatCount, inNamespace } from "@mesh/views";
 import { sumOf } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import type { Scope } from "../stores/flow.ts";
@@ -126,9 +126,11 @@ function causesOf(sameReason: readonly Waiting[]): readonly BacklogCause[] {
     }
     const { work, groupKey, queue } = own[0] as Waiting;
     const group = groupKey === NO_GROUP ? undefined : groupOfKey(groupKey);
-    const prefix = group?.namespace === "default" ? "" : `${group?.namespace}/`;
     const whole = queue === undefined ? work : `queue ${queue}`;
-    causes.push({ ...causeOf(own, named(group ? `group ${prefix}${group.name}` : whole)), group });
+    causes.push({
+      ...causeOf(own, named(group ? `group ${inNamespace(group.namespace, group.name)}` : whole)),
+      group,
+    });
   }
   if (unnamed.length === 0) return causes;
   return [...causes, causeOf(unnamed.flat(), causes.length === 0 ? plain : others)];

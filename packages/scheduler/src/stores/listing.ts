@@ -66,7 +66,8 @@ export interface RunCount extends Pick<LedgerRecord, "outcome" | "firstAt" | "la
   readonly scheduleUid: string;
   readonly namespace: string;
   readonly reason: string;
-  readonly isBackfill: boolean;
+  /** Whether the counted runs are backfills or reruns. */
+  readonly isRepair: boolean;
   /** The status of the counted runs. Absent if the occurrences created none. */
   readonly status?: string | undefined;
   /**

@@ -53,6 +53,18 @@ function searching(make: MakeStore): void {
     expect((await post("queue/retry", { status: "failed", search })).count).toBe(rows.length);
   });
 
+  it.each([
+    ["eu/mail-9", ["mail-9"]],
+    ["EU/mail", ["mail-8", "mail-9"]],
+    ["default/mail", []],
+  ])("for %j finds %j by the name that their rows show", async (search, ids) => {
+    const { scheduler, get } = await serviceOn(make);
+    await scheduler.enqueue({ work: "mail", id: "mail-7" });
+    for (const id of ["mail-8", "mail-9"])
+      await scheduler.enqueue({ work: "mail", id }, { namespace: "eu" });
+    expect(idsOf((await get("queue/jobs", { search })).items)).toEqual(ids);
+  });
+
   it("shows the part of a long input that matches", async () => {
     const { scheduler, get } = await serviceOn(make);
     await scheduler.enqueue({ work: "mail", input: { body: "x".repeat(500), to: "Ada" } });
@@ -98,8 +110,28 @@ function changing(make: MakeStore): void {
       expect(await scheduler.promote(id)).toBe(false);
       expect(await load()).toEqual(before);
       expect((await get(`queue/jobs/${id}`)).canPromote).toBeUndefined();
+      expect((await get("queue/jobs", filter)).items[0].canPromote).toBeUndefined();
     },
   );
+
+  it("the row of a Job whose step is retrying has that step and its error", async () => {
+    const { get } = await suspended("tries");
+    const failedTry = { number: 1, message: expect.stringContaining("down") };
+    expect((await get("queue/jobs")).items).toMatchObject([
+      { awaitedStep: { label: "call", failedTry } },
+    ]);
+  });
+
+  it("a wait names a group and a dependency with their namespace", async () => {
+    const { scheduler, get, post } = await serviceOn(make, { work });
+    const job = { work: "step", group: "acme" };
+    await scheduler.enqueue({ ...job, id: "a" }, { namespace: "eu" });
+    await scheduler.enqueue({ ...job, id: "b", after: ["a"] }, { namespace: "eu" });
+    await post("work/step/pause", { namespace: "eu", group: "acme" });
+    const why = async (id: string) => (await get(`queue/jobs/${id}`, { namespace: "eu" })).wait;
+    expect((await why("a")).message).toContain("the group eu/acme is paused");
+    expect((await why("b")).message).toContain("waits for eu/a");
+  });
 
   it("Run now ends a handler's own snooze", async () => {
     const { get, post } = await suspended("snooze");

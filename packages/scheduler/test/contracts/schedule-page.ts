@@ -67,7 +67,44 @@ function causes(make: MakeStore): void {
     await world.runAfter(0);
     const [, gap] = await world.history();
     expect(gap).toMatchObject({ count: 3, causes: [{ relation: "instead", id: runAt(4) }] });
-    expect(gap.why).toMatch(/only the newest .*; all schedules were paused$/);
+    expect(gap.why).toContain("only the newest");
+  });
+
+  it.each([
+    { missed: "Latest" },
+    { missed: "None" },
+    { concurrencyPolicy: "Skip" },
+    { concurrencyPolicy: "Forbid" },
+    { concurrencyPolicy: "Supersede" },
+  ] as const)("with %j, exactly the rows within a pause of all name it", async (fields) => {
+    const world = await scheduleOn(make, fields);
+    await world.live(1);
+    world.clock.now += 1_000;
+    await world.scheduler.suspendAll();
+    await world.runAfter(3);
+    await world.scheduler.resumeAll();
+    await world.runAfter(0);
+    await world.live(1);
+    const [after, ...rows] = await world.history();
+    expect([after.pause, rows.pop().pause]).toEqual([undefined, undefined]);
+    const pause = { since: minute(1 + 1 / 60), until: minute(4 + 1 / 60) };
+    expect(rows.length).toBeGreaterThan(1);
+    for (const row of rows) expect(row.pause).toEqual(pause);
+  });
+
+  it("what Supersede has cancelled or passed over names the run that took its place", async () => {
+    const world = await scheduleOn(make, { concurrencyPolicy: "Supersede" }, "waits");
+    await world.live(1);
+    await world.runAfter(4);
+    await world.scheduler.cancel(runAt(5));
+    await world.live(1);
+    const instead = { relation: "instead", id: runAt(5), at: minute(5) };
+    const [, byUser, gap, superseded] = await world.history();
+    expect(byUser.causes).toBeUndefined();
+    expect(gap).toMatchObject({ outcome: "supersede", causes: [instead] });
+    expect(superseded.causes).toMatchObject([{ ...instead, relation: "successor" }]);
+    // That run is on an earlier page.
+    expect((await world.history({ until: minute(4) }))[0].causes).toMatchObject([instead]);
   });
 
   it("an outage blames no run that overlapping runs would not have waited for", async () => {
@@ -131,10 +168,48 @@ function gaps(make: MakeStore): void {
     await scheduler.apply({ ...spec, schedule: "*/2 * * * *" } as CronJobInput);
     const [gap] = await history();
     expect([gap.count, gap.fillable]).toEqual([3, undefined]);
+    expect(gap.whyUnfillable).toContain("times have changed");
+  });
+
+  it("the history, the timeline and Needs attention agree on what reruns have filled", async () => {
+    const world = await scheduleOn(make, { missed: "None" });
+    const { scheduler, get } = world;
+    await world.runAfter(3);
+    const { uid } = await world.page();
+    const isOpen = async () => {
+      // A POST request clears the cached responses.
+      await world.post("resume-all");
+      const marks = (await get("strips", { uid, from: minute(0), to: minute(9) }))[uid];
+      return [
+        (await world.history()).find(({ outcome = "" }) => outcome === "expire").filled < 2,
+        !marks.some(({ isFilled = false }) => isFilled),
+        (await get("attention")).length > 0,
+      ];
+    };
+    for (const _ of [1, 2]) await scheduler.rerun(runAt(1));
+    expect(await isOpen()).toEqual([true, true, true]);
+    await scheduler.rerun(runAt(2));
+    expect(await isOpen()).toEqual([false, false, false]);
+  });
+
+  it("a pause and a resume say whether they have changed the schedule", async () => {
+    const { post } = await scheduleOn(make);
+    const changed = [];
+    for (const verb of ["resume", "suspend", "suspend", "resume"]) {
+      changed.push((await post(`schedules/s/${verb}`)).changed);
+    }
+    expect(changed).toEqual([false, true, false, true]);
   });
 }
 
 function backlogs(make: MakeStore): void {
+  it("the requested runs that wait are counted", async () => {
+    const world = await scheduleOn(make, { concurrencyPolicy: "Forbid" }, "waits");
+    await world.live(1);
+    await world.scheduler.backfill("s", { from: minute(-3), to: minute(-1) });
+    expect((await world.page()).requested).toEqual({ count: 3, countIsExact: true });
+  });
+
   it("occurrences that wait under Queue are counted, and need attention from five", async () => {
     const world = await scheduleOn(make, { concurrencyPolicy: "Queue" }, "waits");
     await world.live(5);

@@ -54,7 +54,7 @@ describe("the API", () => {
     expect(await send(`/api/jobs/${jobId}`)).toMatchObject([200, { status: "pending" }]);
     expect(await post(`/api/jobs/${jobId}/cancel`)).toEqual([200, { cancelled: true }]);
     expect(await send("/api/jobs/nobody")).toMatchObject([404, {}]);
-    expect(await post("/api/schedules/nightly/suspend")).toEqual([200, {}]);
+    expect(await post("/api/schedules/nightly/suspend")).toEqual([200, { changed: true }]);
     const [, { why }] = (await send("/api/schedules/nightly/why")) as [number, { why: string }];
     expect(why).toContain("suspended");
     expect(await post("/api/schedules/nightly/resume")).toMatchObject([200, {}]);
@@ -172,7 +172,7 @@ describe("errors of the API", () => {
     const { send } = await service(({ url }) => url.endsWith("secret=k"));
     expect(
       await send("/api/schedules/nightly/suspend?_=1&secret=k", { ...post, body: "{ }" }),
-    ).toEqual([200, {}]);
+    ).toEqual([200, { changed: true }]);
   });
 
   it("the code decides the status, not the class or the message", async () => {

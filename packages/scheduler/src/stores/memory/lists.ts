@@ -190,15 +190,15 @@ function countRuns(
     const job = jobs.get(keyText({ namespace, id: row.jobId ?? "" }));
     const status = job?.status ?? row.finalStatus;
     const step = Math.floor((row.lastAt - from) / stepMs);
-    const isBackfill = row.origin.startsWith("backfill:");
-    const group = JSON.stringify([scheduleUid, outcome, reason, status, step, isBackfill]);
+    const isRepair = /^(backfill|rerun):/.test(row.origin);
+    const group = JSON.stringify([scheduleUid, outcome, reason, status, step, isRepair]);
     const { count = 0, firstAt = row.firstAt, lastAt = 0 } = counts.get(group) ?? {};
     counts.set(group, {
       scheduleUid,
       namespace,
       outcome,
       reason,
-      isBackfill,
+      isRepair,
       count: count + row.count,
       firstAt: Math.min(firstAt, row.firstAt),
       lastAt: Math.max(lastAt, row.lastAt),

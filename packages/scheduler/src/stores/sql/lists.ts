@@ -148,7 +148,7 @@ export function listStatements({ table, rows, outcomeHold }: SqlDialect) {
     countRuns: `select l.schedule_uid as "scheduleUid", s.namespace, l.outcome, l.reason,
         coalesce(j.status, l.final_status) as status,
         cast((l.last_at - $2) / $4 as bigint) as bucket,
-        l.origin like 'backfill:%' as "isBackfill",
+        (l.origin like 'backfill:%' or l.origin like 'rerun:%') as "isRepair",
         min(l.first_at) as "firstAt",
         max(l.last_at) as "lastAt",
         cast(sum(l.count) as int) as "count",
@@ -272,7 +272,7 @@ function runCountOf(row: Row): RunCount {
   for (const field in row) {
     if (field !== "bucket" && row[field] !== null) count[field] = row[field];
   }
-  return { ...count, isBackfill: Boolean(row.isBackfill) } as RunCount;
+  return { ...count, isRepair: Boolean(row.isRepair) } as RunCount;
 }
 
 /** A `where` clause of `always` and of each condition in `more` whose values are all defined. */
