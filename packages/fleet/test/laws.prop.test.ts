@@ -196,7 +196,7 @@ async function checkLaws({ bench, host, policy }: World): Promise<void> {
     expect(job.attempts).toBeLessThanOrEqual(2);
   }
   // No two runs work at the same time, whoever asked for them, and even if one is only stopping.
-  const active = jobs.filter(({ record }) => record.dueAt !== undefined);
+  const active = jobs.filter(({ record }) => !["blocked", "finished"].includes(record.phase));
   if (policy !== "Allow") {
     expect(active.length).toBeLessThanOrEqual(1);
     expect((await host.tasks()).length).toBeLessThanOrEqual(1);

@@ -1,7 +1,9 @@
 // Exactly-once writes under chaos: each Job adds to a balance and calls `complete` in the same
 // transaction, with no idempotency key.
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type { JobContext, JobHandlers } from "@mesh/scheduler";
+import { queuedFrom } from "../src/model/phase.ts";
 import type { InternalStore } from "../src/stores/store.ts";
 
 type Place =
@@ -44,7 +46,7 @@ export async function creditHandler(
       status: "pending",
       worker: undefined,
       claimedAt: undefined,
-      dueAt: store.now(),
+      ...queuedFrom(store.now()),
     };
     await store.saveJobs([
       { before, next: { ...before, ...waiting, version: before.version + 1 } },

@@ -53,7 +53,7 @@ const real: Create = (service, now) => {
 const deleteExpired = async (runtime: Runtime): Promise<boolean> => {
   const jobs = await runtime.store.listJobs({ limit: Number.MAX_SAFE_INTEGER });
   const isAnyExpired = jobs.some(
-    (job) => isFinished(job) && (job.wakeAt ?? Infinity) <= runtime.store.now(),
+    (job) => isFinished(job) && (job.deleteAt ?? Infinity) <= runtime.store.now(),
   );
   if (isAnyExpired) await applyRetention(runtime);
   return isAnyExpired;

@@ -75,7 +75,7 @@ export function assignmentOperations(
       const assigned = await remote.place(query, (due) => {
         const now = store.now();
         // The wake time of a waiting Job is its deadline.
-        const isOverdue = ({ wakeAt = Infinity }: JobRecord): boolean => wakeAt <= now;
+        const isOverdue = ({ deadlineAt = Infinity }: JobRecord): boolean => deadlineAt <= now;
         overdue = due.filter(isOverdue);
         return choose(due.filter((job) => !isOverdue(job)));
       });

@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { assignableAt, currentTask, isTerminalTask, type JobState } from "@mesh/jobs";
 import type { RunFacts } from "../model/job-state.ts";
-import { remoteMark } from "../model/phase.ts";
+import { inPhase, unclaimed, wakingAt } from "../model/phase.ts";
 import type { JobRecord, LedgerRecord, ScheduleRecord } from "../model/records.ts";
 import type { JobTemplate } from "../model/schedule.ts";
 import { EVIDENCE, LEDGER, SCHEDULE } from "../stores/sql/builder.ts";
@@ -22,7 +22,9 @@ export interface ImportOperations {
 
 /** A Job from another store. If its current task is on a node, it stays assigned to it. */
 export interface ImportedJob
-  extends Pick<JobRecord, "namespace" | "id" | "status" | "createdAt" | "wakeAt" | "scheduleUid"> {
+  extends Pick<JobRecord, "namespace" | "id" | "status" | "createdAt" | "scheduleUid"> {
+  /** Its deadline, or when it is deleted if it has a final status. */
+  readonly wakeAt?: Instant | undefined;
   /** Replaces the spec in `state`. */
   readonly spec: JobTemplate;
   readonly facts: RunFacts;
@@ -54,21 +56,23 @@ export function importOperations(store: InternalStore, sql: ControlPlaneSql): Im
   };
 }
 
-function recordOf({ spec, facts, state, ...fields }: ImportedJob): JobRecord {
+function recordOf({ spec, facts, state, wakeAt, ...fields }: ImportedJob): JobRecord {
   const record = {
     ...fields,
+    ...wakingAt(fields.status, wakeAt),
     version: 1,
     work: spec.work,
     spec: JSON.stringify(spec),
     run: JSON.stringify(facts),
   };
-  if (typeof state === "string") return { ...record, history: state };
+  if (typeof state === "string")
+    return { ...record, history: state, ...unclaimed(record.status, undefined) };
   const { spec: _, ...job } = state.job;
   const history = JSON.stringify({ job, tasks: state.tasks });
   const { nodeId: worker, actualStatus, desiredStatus } = currentTask(state);
   if (worker === undefined || isTerminalTask(actualStatus)) {
-    return { ...record, history, dueAt: assignableAt(state) };
+    return { ...record, history, ...unclaimed(record.status, assignableAt(state)) };
   }
-  const dueAt = remoteMark(desiredStatus === "removed" ? "stopping" : "assigned");
-  return { ...record, history, worker, dueAt };
+  const phase = desiredStatus === "removed" ? "stopping" : "assigned";
+  return { ...record, history, worker, ...inPhase(phase) };
 }

@@ -6,7 +6,13 @@ import { sendEvents } from "../jobs/transitions.ts";
 import { earliest } from "../model/collections.ts";
 import { factsOf, newRecord, type RunFacts, readJob, type WorkState } from "../model/job-state.ts";
 import * as phase from "../model/phase.ts";
-import { type JobKey, type JobRecord, type JobWrite, keyText } from "../model/records.ts";
+import {
+  type JobKey,
+  type JobRecord,
+  type JobWrite,
+  keyText,
+  type Position,
+} from "../model/records.ts";
 import { runKeysOf } from "../model/schedule.ts";
 import { bytesOf } from "../model/sizes.ts";
 import type { WorkSpec } from "../model/spec.ts";
@@ -165,7 +171,8 @@ export type StoredJob = Pick<
   | "worker"
   | "scheduleUid"
   | "run"
->;
+> &
+  Position;
 
 /** Returns a Job to insert, with a random `uid`. Throws if its spec is too large. */
 export function newStoredJob(

@@ -15,7 +15,7 @@ import { unknownJob } from "../errors/errors.ts";
 import { readAttempts } from "../jobs/attempts.ts";
 import { factsOf, parentOf, readJob, type WorkState } from "../model/job-state.ts";
 import { explainCause } from "../model/losses.ts";
-import { dueAtOf, isDue, isRemote, leaseExpiredAt, nodeOf } from "../model/phase.ts";
+import { isDue, isRemote, leaseExpiredAt, nodeOf } from "../model/phase.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import { scheduleLabel } from "../model/schedule.ts";
 import type { WorkSpec } from "../model/spec.ts";
@@ -79,7 +79,7 @@ export function jobRow(record: JobRecord, naming: Naming, now: Instant): JobRow 
     exitCode: ownExitCode(summary),
     group,
     priority,
-    dueAt: waits.length > 0 ? undefined : isoIfKnown(dueAtOf(record)),
+    dueAt: waits.length > 0 ? undefined : isoIfKnown(record.dueAt),
     waiting: waits.length > 0 ? describeWaits(waits) : undefined,
     ...holdupOf(record, now),
     parent: parentOf(record)?.id,

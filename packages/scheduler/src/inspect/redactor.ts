@@ -1,7 +1,7 @@
 // A secret that is hidden in one place of a Job can recur in its errors, logs and result. So can
 // those of the Jobs whose errors it has seen: its children, or the Job whose `onFailed` it is.
 
-import { factsOf, storedState, type WorkState } from "../model/job-state.ts";
+import { storedFacts, storedState, type WorkState } from "../model/job-state.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import type { Scrub } from "../model/values.ts";
 import type { Redactor } from "../runtime/context.ts";
@@ -193,6 +193,6 @@ function namedJobs(job: JobRecord): readonly JobKey[] {
   const children = messagesOf(job).flatMap((message) =>
     Array.from(message.matchAll(/: the child (.+?) \(jobs\[/g), ([, id = ""]) => id),
   );
-  const reported = job.run?.includes('"failure":') ? factsOf(job).failure?.id : undefined;
+  const reported = storedFacts(job).failure?.id;
   return children.concat(reported ?? []).map((id) => ({ namespace: job.namespace, id }));
 }

@@ -4,7 +4,6 @@ import type { JobWaitFor } from "@mesh/jobs";
 import type { WaitRow } from "@mesh/views";
 import { isCredential } from "../errors/credentials.ts";
 import { BOOKKEEPING, type Created, type Tries } from "../model/journal-entries.ts";
-import { dueAtOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import { LABEL_LENGTH, labelOf } from "../model/stored-names.ts";
 import { decodeOutcome } from "../model/values.ts";
@@ -82,7 +81,7 @@ export function waitRowsOf(
   now: number,
 ): readonly WaitRow[] {
   const calls = callsOf(entries);
-  const until = waitingSince(job, now) === undefined ? undefined : dueAtOf(job);
+  const until = waitingSince(job, now) === undefined ? undefined : job.dueAt;
   const suspension = { waits: waitsOf(job, now), until };
   const byLabel = Map.groupBy(calls, ({ name }) => labelOf(name));
   const byName = new Map(calls.map((call) => [call.name, call]));

@@ -16,7 +16,6 @@ import { decodeValue } from "../model/encoder.ts";
 import { decodeInput } from "../model/input.ts";
 import { factsOf, parentOf, readJob, startsOf, type WorkState } from "../model/job-state.ts";
 import { explainCause } from "../model/losses.ts";
-import { dueAtOf } from "../model/phase.ts";
 import type { JobRecord, ScheduleRecord } from "../model/records.ts";
 import { type JobTemplate, scheduleFields, stateOf } from "../model/schedule.ts";
 import { decodeOutcome, parseStoredValue } from "../model/values.ts";
@@ -224,7 +223,7 @@ export function jobDetails(record: JobRecord): JobDetails {
   const { namespace, id, work, createdAt } = record;
   const { status, attempts = 0, message, ...times } = summaryOf(record);
   const [startedAt, endedAt] = [dateOf(times.lastStartedAt), dateOf(times.endedAt)];
-  const due = dueAtOf(record);
+  const due = record.dueAt;
   const dueAt = due !== undefined && isRealTime(due) ? new Date(due) : undefined;
   const { input, group, priority } = decodeInput(readJob(record).job.spec);
   const outcome = decodeOutcome(record.result);

@@ -9,7 +9,7 @@ import { isWaitOver } from "../jobs/notices.ts";
 import { MISSES_DEADLINE } from "../model/events.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import { factsOf, flowOf, readJob } from "../model/job-state.ts";
-import { delayOf, dueAtOf, isBlocked } from "../model/phase.ts";
+import { delayOf, isBlocked } from "../model/phase.ts";
 import { type JobKey, type JobRecord, keyText, type ScheduleRecord } from "../model/records.ts";
 import { describeWaits, isRealTime, MAX_DESCRIBED_WAITS, waitsOf } from "../model/waits.ts";
 import type { LeasedJob, WorkerRecord, WorkPause } from "../stores/flow.ts";
@@ -37,7 +37,7 @@ export async function explainJobWait(
   record: JobRecord,
 ): Promise<JobWait | undefined> {
   const { id, work } = record;
-  const dueAt = dueAtOf(record);
+  const dueAt = record.dueAt;
   if (record.status !== "pending" || record.worker !== undefined) return undefined;
   if (dueAt === undefined && factsOf(record).after) return explainDependencies(store, record);
   if (dueAt === undefined) return explainTurn(store, record);

@@ -5,7 +5,7 @@ import type { Instant } from "@mesh/input";
 import { transitionJob } from "@mesh/jobs";
 import { deadlineStartAt } from "@mesh/jobs/internal";
 import { factsOf, readJob, startTimesOf, storedState } from "../model/job-state.ts";
-import { asBlocked, isActive, isBlocked, isRequestedRun } from "../model/phase.ts";
+import { asBlocked, isActive, isBlocked, isRequestedRun, queuedFrom } from "../model/phase.ts";
 import {
   BLOCKED_RUNS,
   type JobRecord,
@@ -175,8 +175,8 @@ export function unblock(before: JobRecord, now: Instant): JobWrite {
     next: {
       ...before,
       version,
-      dueAt: Math.max(now, factsOf(before).startAt ?? now),
-      wakeAt: wake?.at,
+      ...queuedFrom(Math.max(now, factsOf(before).startAt ?? now)),
+      deadlineAt: wake?.at,
       history,
     },
   };

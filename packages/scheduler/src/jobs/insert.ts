@@ -1,10 +1,9 @@
 import { type Debounce, debouncedDueAt } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
-import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { postponedDeadline } from "@mesh/jobs/internal";
 import { rangeError, StoreError } from "../errors/errors.ts";
 import { factsOf, flowOf, readJob, storedState } from "../model/job-state.ts";
-import { dueAtOf, isActive, isBlocked } from "../model/phase.ts";
+import { isActive, isBlocked, queuedFrom } from "../model/phase.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { bytesOf } from "../model/sizes.ts";
 import { expiryOf, historyText, keptJobsOf, removal } from "../model/writes.ts";
@@ -322,9 +321,8 @@ async function byId(
  * Whether a finished Job has expired, both by its stored expiry and by this process's retention.
  */
 function hasExpired({ store, retention }: Runtime, job: JobRecord): boolean {
-  const { status, wakeAt = Infinity } = job;
   const now = store.now();
-  if (!isTerminalJob(status as JobStatus) || isActive(job) || wakeAt > now) return false;
+  if (isActive(job) || (job.deleteAt ?? Infinity) > now) return false;
   try {
     return expiryOf(readJob(job), retention) <= now;
   } catch {
@@ -376,16 +374,23 @@ function merge(waiting: JobRecord, request: JobRecord): JobRecord {
   const dueAt = debouncedDueAt(factsOf(request).debounce as Debounce, times);
   const { awaitsDefaults } = factsOf(request);
   const run = JSON.stringify({ ...factsOf(waiting), awaitsDefaults });
-  const next = { ...waiting, version: waiting.version + 1, flow: request.flow, run, dueAt };
-  if (request.wakeAt === undefined) return { ...next, spec: request.spec, wakeAt: undefined };
+  const next = {
+    ...waiting,
+    version: waiting.version + 1,
+    flow: request.flow,
+    run,
+    ...queuedFrom(dueAt),
+  };
+  if (request.deadlineAt === undefined)
+    return { ...next, spec: request.spec, deadlineAt: undefined };
   // If the Job was retried manually, its deadline counts from that retry.
   const countsFrom = (waiting.history && readJob(waiting).job.budget?.startedAt) || times.firstAt;
-  const activeDeadlineSeconds = postponedDeadline(request.wakeAt - (dueAtOf(request) as Instant), {
+  const activeDeadlineSeconds = postponedDeadline(request.deadlineAt - (request.dueAt as Instant), {
     createdAt: countsFrom,
     startAt: Math.max(dueAt, times.lastAt),
   });
   const spec = JSON.stringify({ ...JSON.parse(request.spec), activeDeadlineSeconds });
-  return { ...next, spec, wakeAt: countsFrom + activeDeadlineSeconds * 1000 };
+  return { ...next, spec, deadlineAt: countsFrom + activeDeadlineSeconds * 1000 };
 }
 
 /**

@@ -104,7 +104,7 @@ function withLateDefaults(runtime: Runtime, record: JobRecord): JobRecord | unde
     const flow = { ...flowOf(record), priority };
     const next = { ...record, version: record.version + 1, spec, flow };
     const deadlineAt = deadlineOf(readJob(next).job);
-    return { ...next, wakeAt: record.wakeAt ?? deadlineAt };
+    return { ...next, deadlineAt: record.deadlineAt ?? deadlineAt };
   } catch {
     // Leave an unreadable Job as it is: the error is reported when a worker tries to start it.
     return undefined;
@@ -117,6 +117,6 @@ function withLateDefaults(runtime: Runtime, record: JobRecord): JobRecord | unde
  */
 function timesOf(record: JobRecord, now: Instant): ReturnType<typeof startTimesOf> {
   if (factsOf(record).debounce === undefined) return startTimesOf(record);
-  const dueAt = isQueued(record) ? (record.dueAt ?? now) : now;
+  const dueAt = record.dueAt ?? now;
   return { createdAt: record.createdAt, startAt: dueAt };
 }

@@ -2,7 +2,7 @@ import type { Instant } from "@mesh/input";
 import { ttlSecondsOf } from "@mesh/jobs/internal";
 import { jobEvent } from "../model/events.ts";
 import { replayJob } from "../model/job-state.ts";
-import { isFinished } from "../model/phase.ts";
+import { isFinished, wakingAt } from "../model/phase.ts";
 import { type JobKey, type JobRecord, type JobWrite, keyText } from "../model/records.ts";
 import { advanceJob, expiryOf, isOver, keptJobsOf, removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -38,9 +38,9 @@ export async function readJobs(
   return read;
 }
 
-/** The record with another wake time. */
-function laterRecord(record: JobRecord, wakeAt: number | undefined): JobRecord {
-  return { ...record, version: record.version + 1, wakeAt };
+/** The record with another deadline or deletion time. */
+function laterRecord(record: JobRecord, at: Instant | undefined): JobRecord {
+  return { ...record, version: record.version + 1, ...wakingAt(record.status, at) };
 }
 
 /**

@@ -122,9 +122,9 @@ async function shortenExpiries(
 
 function shortened(before: JobRecord, retention: Retention): readonly JobWrite[] {
   try {
-    const wakeAt = expiryOf(readJob(before), retention);
-    if (wakeAt >= (before.wakeAt ?? 0)) return [];
-    return [{ before, next: { ...before, version: before.version + 1, wakeAt } }];
+    const deleteAt = expiryOf(readJob(before), retention);
+    if (deleteAt >= (before.deleteAt ?? 0)) return [];
+    return [{ before, next: { ...before, version: before.version + 1, deleteAt } }];
   } catch {
     // A newer release wrote a state that cannot be read, so keep the Job's stored expiry.
     return [];

@@ -4,7 +4,7 @@ import { awaitsFirstStart, rescheduleJob } from "@mesh/jobs/internal";
 import { rangeError, typeError, unknownJob } from "../errors/errors.ts";
 import { loadUnreserved } from "../jobs/transitions.ts";
 import { factsOf, flowOf, readJob, refusalsOf } from "../model/job-state.ts";
-import { dueAtOf, isBlocked, isDue, isQueued } from "../model/phase.ts";
+import { isBlocked, isQueued, queuedFrom } from "../model/phase.ts";
 import type { JobKey, JobRecord } from "../model/records.ts";
 import type { EnqueuedSpec } from "../model/spec.ts";
 import { waitsOf } from "../model/waits.ts";
@@ -31,7 +31,7 @@ export async function reschedule(
     const [before] = await loadUnreserved(store, [key]);
     if (before === undefined) throw unknownJob(key);
     const now = store.now();
-    const hasExpired = (before.wakeAt ?? Infinity) <= now;
+    const hasExpired = (before.deadlineAt ?? Infinity) <= now;
     if (hasExpired || !(isQueued(before) || isBlocked(before))) return false;
     let next = { ...before, version: before.version + 1, flow: flowOf(before) } as JobRecord;
     if (before.reservedUntil !== undefined) {
@@ -65,7 +65,7 @@ function withStart(job: JobRecord, startAt: Instant, now: Instant): JobRecord {
   }
   const facts = factsOf(job);
   // A debounce moves the due time and the deadline, but not `startAt`.
-  const previousAt = (facts.debounce && dueAtOf(job)) ?? facts.startAt;
+  const previousAt = (facts.debounce && job.dueAt) ?? facts.startAt;
   const enqueued = { createdAt: job.createdAt, startAt: previousAt };
   const state = rescheduleJob(readJob(job), enqueued, { at: now, startAt });
   const next = {
@@ -75,15 +75,15 @@ function withStart(job: JobRecord, startAt: Instant, now: Instant): JobRecord {
     history: job.history && historyText(state, refusalsOf(job)),
   };
   if (isBlocked(job)) return next;
-  const wakeAt = deadlineOf(state.job);
-  if (wakeAt !== undefined && wakeAt <= startAt) {
-    const why = `it has run, and its deadline is ${new Date(wakeAt).toISOString()}`;
+  const deadlineAt = deadlineOf(state.job);
+  if (deadlineAt !== undefined && deadlineAt <= startAt) {
+    const why = `it has run, and its deadline is ${new Date(deadlineAt).toISOString()}`;
     const fix = "choose an earlier time, or cancel it and enqueue a new Job";
     throw rangeError("conflict", `${job.id} cannot start that late: ${why}; ${fix}`);
   }
   // A Job that stays due keeps its place in the queue.
-  const dueAt = startAt === now && isDue(job, now) ? dueAtOf(job) : startAt;
-  return { ...next, dueAt, wakeAt };
+  const dueAt = startAt === now ? Math.min(job.dueAt ?? now, now) : startAt;
+  return { ...next, ...queuedFrom(dueAt), deadlineAt };
 }
 
 const specWith = ({ spec }: JobRecord, fields: object): string =>

@@ -111,15 +111,18 @@ const parseFacts = once(({ run }: Pick<JobRecord, "run">): RunFacts => JSON.pars
 export const factsOf = (given: Pick<JobRecord, "run">): RunFacts =>
   given.run === undefined ? {} : parseFacts(given);
 
-/** Avoids parsing the facts: `recordOfJob` makes `parent` the first field of their JSON. */
-export const isChild = ({ run }: JobRecord): boolean => run?.startsWith('{"parent":') === true;
+/** Like `factsOf`, but empty if they are unreadable. */
+export function storedFacts(given: Pick<JobRecord, "run">): RunFacts {
+  try {
+    return factsOf(given) ?? {};
+  } catch {
+    return {};
+  }
+}
 
-/** Avoids parsing the facts, which may be unreadable. */
-export const isKept = ({ run }: Pick<JobRecord, "run">): boolean =>
-  run?.includes('"isKept":true') === true;
-
-export const parentOf = (job: JobRecord): ParentLink | undefined =>
-  isChild(job) ? factsOf(job).parent : undefined;
+export const parentOf = (job: JobRecord): ParentLink | undefined => storedFacts(job).parent;
+export const isChild = (job: JobRecord): boolean => parentOf(job) !== undefined;
+export const isKept = (job: Pick<JobRecord, "run">): boolean => storedFacts(job).isKept === true;
 
 /** A new Job as a store keeps it. */
 export function newRecord(
@@ -137,9 +140,12 @@ export function newRecord(
     status,
     spec: JSON.stringify(spec),
     createdAt,
+    phase: "queued",
     dueAt: Math.max(createdAt, facts.startAt ?? createdAt),
-    wakeAt: wake?.at,
+    deadlineAt: wake?.at,
     // Present from the start: a copy that adds a field is several times slower.
+    leaseExpiresAt: undefined,
+    deleteAt: undefined,
     worker: undefined,
     claimedAt: undefined,
     endedAt: undefined,
@@ -248,20 +254,19 @@ function pastState(record: JobRecord): WorkState {
 }
 
 /** The inverse of `historyText`. */
-function parseHistory(text: string): Pick<WorkState, "job" | "tasks"> {
-  const { job, tasks, snooze } = JSON.parse(text);
-  return { job: snooze === undefined ? job : { ...job, snooze }, tasks };
+function parseHistory(text: string): StoredHistory {
+  const { job, tasks, snooze, refusals } = JSON.parse(text);
+  return { job: snooze === undefined ? job : { ...job, snooze }, tasks, refusals };
 }
+
+type StoredHistory = Pick<WorkState, "job" | "tasks"> & { readonly refusals?: Refusals };
 
 /** How a history with refusals begins: `historyText` makes them the first field. */
 export const REFUSALS_PREFIX = '{"refusals":';
 
-/** Undefined unless the Job's last run ended with a `RateLimitError`. */
-export function refusalsOf({ history }: Pick<JobRecord, "history">): Refusals | undefined {
-  if (!history?.startsWith(REFUSALS_PREFIX)) return undefined;
-  // The object is flat, so the first closing brace ends it, and the attempts need not be parsed.
-  return JSON.parse(history.slice(REFUSALS_PREFIX.length, history.indexOf("}") + 1));
-}
+/** Undefined unless the Job's last execution ended with a `RateLimitError`. */
+export const refusalsOf = (job: Pick<JobRecord, "history">): Refusals | undefined =>
+  storedState(job).refusals;
 
 function specOf(record: JobRecord): WorkSpec {
   const spec = parseSpec(record);
@@ -270,7 +275,7 @@ function specOf(record: JobRecord): WorkSpec {
 }
 
 /** The history without validation, which is faster than `readJob`. Empty if it is unreadable. */
-export function storedState({ history }: Pick<JobRecord, "history">): Partial<WorkState> {
+export function storedState({ history }: Pick<JobRecord, "history">): Partial<StoredHistory> {
   if (history === undefined) return {};
   try {
     const state = parseHistory(history);

@@ -27,20 +27,20 @@ const TIMED_OUT = {
 } as const satisfies TaskEnding;
 
 /**
- * The claimed Job with its timeout as its wake time, so that other processes enforce it. Only the
+ * The claimed Job with its timeout as its deadline, so that other processes enforce it. Only the
  * worker that isolates a suspect stores this: one that was merely claimed is not blamed for a loss.
  */
 export function withStoredTimeout(record: JobRecord): JobRecord {
   const state = readJob(record);
   const { endsAt } = attemptLimits(state.job, currentTask(state).startedAt as Instant);
-  return { ...record, wakeAt: endsAt };
+  return { ...record, deadlineAt: endsAt };
 }
 
 /** How an attempt ends whose lease has expired. */
 export function lossOf(record: JobRecord, at: Instant): TaskEnding {
   const state = readJob(record);
   // An attempt that was already asked to stop has no deadline left.
-  const isEnforced = (attemptDeadlineOf(state) ?? record.wakeAt) === record.wakeAt;
+  const isEnforced = (attemptDeadlineOf(state) ?? record.deadlineAt) === record.deadlineAt;
   return state.job.status === "running" && isEnforced && isLossTimeout(state, at)
     ? TIMED_OUT
     : LOST;

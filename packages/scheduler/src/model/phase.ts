@@ -1,42 +1,49 @@
-// A `JobRecord`'s `dueAt` is a due time, the end of a lease, one of two marks for remote workers,
-// or absent. Other code asks this file which of these it is.
-
 import type { Instant } from "@mesh/input";
+import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { factsOf, storedState, type WorkState } from "./job-state.ts";
-import type { JobRecord } from "./records.ts";
+import type { JobRecord, Position, UntimedPhase } from "./records.ts";
 
-/**
- * Where a Job is, which its status does not tell: a cancelled Job is leased until it has stopped.
- *
- * - `blocked`: it waits for its dependencies or for other runs of its schedule.
- * - `queued`: a worker may claim it, now or from its due time on.
- * - `leased`: a worker of this library runs it, and renews its lease.
- * - `assigned`: a remote worker has it, without a lease.
- * - `stopping`: its remote worker must stop it.
- * - `finished`: it has ended, and no worker has it.
- */
-export type Phase = "blocked" | "queued" | "leased" | "assigned" | "stopping" | "finished";
+export const queuedFrom = (dueAt: Instant): Position => ({
+  phase: "queued",
+  dueAt,
+  leaseExpiresAt: undefined,
+});
 
-const ASSIGNED: Instant = 8.64e15;
-const STOPPING: Instant = ASSIGNED - 1;
+export const leasedUntil = (leaseExpiresAt: Instant): Position => ({
+  phase: "leased",
+  dueAt: undefined,
+  leaseExpiresAt,
+});
 
-export function phaseOf({ status, worker, dueAt }: JobRecord): Phase {
-  if (dueAt === undefined) return status === "pending" ? "blocked" : "finished";
-  if (worker === undefined) return "queued";
-  if (dueAt < STOPPING) return "leased";
-  return dueAt === STOPPING ? "stopping" : "assigned";
-}
+export const inPhase = (phase: UntimedPhase): Position => ({
+  phase,
+  dueAt: undefined,
+  leaseExpiresAt: undefined,
+});
 
-export const isBlocked = (job: JobRecord): boolean => phaseOf(job) === "blocked";
-export const isQueued = (job: JobRecord): boolean => phaseOf(job) === "queued";
-export const isLeased = (job: JobRecord): boolean => phaseOf(job) === "leased";
-export const isFinished = (job: JobRecord): boolean => phaseOf(job) === "finished";
+/** The position of a Job that no worker has, and that is queued if it has a due time. */
+export const unclaimed = (status: string, dueAt: Instant | undefined): Position =>
+  dueAt === undefined ? inPhase(status === "pending" ? "blocked" : "finished") : queuedFrom(dueAt);
 
-/** Queued, or on a worker. */
-export const isActive = (job: JobRecord): boolean => job.dueAt !== undefined;
+/** The fields for the time at which the clock alone changes a Job with this status. */
+export const wakingAt = (
+  status: string,
+  at: Instant | undefined,
+): Pick<JobRecord, "deadlineAt" | "deleteAt"> =>
+  isTerminalJob(status as JobStatus)
+    ? { deadlineAt: undefined, deleteAt: at }
+    : { deadlineAt: at, deleteAt: undefined };
+
+export const isBlocked = ({ phase }: JobRecord): boolean => phase === "blocked";
+export const isQueued = ({ phase }: JobRecord): boolean => phase === "queued";
+export const isLeased = ({ phase }: JobRecord): boolean => phase === "leased";
+export const isFinished = ({ phase }: JobRecord): boolean => phase === "finished";
+export const isRemote = ({ phase }: JobRecord): boolean =>
+  phase === "assigned" || phase === "stopping";
 /** On a local or a remote worker. */
-export const isClaimed = (job: JobRecord): boolean => isActive(job) && !isQueued(job);
-export const isRemote = (job: JobRecord): boolean => isClaimed(job) && !isLeased(job);
+export const isClaimed = (job: JobRecord): boolean => isLeased(job) || isRemote(job);
+/** Queued, or on a worker. */
+export const isActive = (job: JobRecord): boolean => isQueued(job) || isClaimed(job);
 /** The remote worker that has the Job, or an empty string. */
 export const nodeOf = (job: JobRecord): string => (isRemote(job) ? (job.worker ?? "") : "");
 
@@ -44,31 +51,19 @@ export const nodeOf = (job: JobRecord): string => (isRemote(job) ? (job.worker ?
 export const isReserved = ({ reservedUntil = -Infinity }: JobRecord, now: Instant): boolean =>
   reservedUntil > now;
 
-/** When a queued Job may start. */
-export const dueAtOf = (job: JobRecord): Instant | undefined =>
-  isQueued(job) ? job.dueAt : undefined;
-
-export const isDue = (job: JobRecord, now: Instant): boolean => (dueAtOf(job) ?? Infinity) <= now;
-
-/** When the lease of a leased Job ends. */
-export const leaseEndOf = (job: JobRecord): Instant | undefined =>
-  isLeased(job) ? job.dueAt : undefined;
+export const isDue = (job: JobRecord, now: Instant): boolean => (job.dueAt ?? Infinity) <= now;
 
 /** When the Job's lease expired, if it has: its worker is then presumed lost. */
 export function leaseExpiredAt(job: JobRecord, now: Instant): Instant | undefined {
-  const end = leaseEndOf(job);
+  const end = job.leaseExpiresAt;
   return end !== undefined && end <= now ? end : undefined;
 }
-
-/** The `dueAt` of a Job on a remote worker. */
-export const remoteMark = (phase: "assigned" | "stopping"): Instant =>
-  phase === "assigned" ? ASSIGNED : STOPPING;
 
 /** The Job in the phase `blocked`, in which its deadline does not run. */
 export const asBlocked = (job: JobRecord): JobRecord => ({
   ...job,
-  dueAt: undefined,
-  wakeAt: undefined,
+  ...inPhase("blocked"),
+  deadlineAt: undefined,
 });
 
 /** Whether a blocked run is a trigger, backfill, rerun or retry. `RUN_RANK` does this in SQL. */

@@ -23,7 +23,28 @@ export type ScheduleKey = {
  * A Job as a store keeps it. Only `job-state.ts` reads it as a state. Most Jobs are one plain
  * attempt, which the columns describe in full; everything else is in `history`.
  */
-export interface JobRecord extends JobKey {
+export type JobRecord = JobFields & Position;
+
+/**
+ * Where a Job is, which its status does not tell: a cancelled Job is leased until it has stopped.
+ *
+ * - `blocked`: it waits for its dependencies or for other runs of its schedule.
+ * - `queued`: a worker may claim it, from `dueAt` on.
+ * - `leased`: a worker of this library runs it, and renews its lease before `leaseExpiresAt`.
+ * - `assigned`: a remote worker has it, without a lease.
+ * - `stopping`: its remote worker must stop it.
+ * - `finished`: it has ended, and no worker has it.
+ *
+ * Each form has all three fields, so that a change of phase cannot keep the time of the last one.
+ */
+export type Position =
+  | { readonly phase: "queued"; readonly dueAt: Instant; readonly leaseExpiresAt: undefined }
+  | { readonly phase: "leased"; readonly dueAt: undefined; readonly leaseExpiresAt: Instant }
+  | { readonly phase: UntimedPhase; readonly dueAt: undefined; readonly leaseExpiresAt: undefined };
+
+export type UntimedPhase = "blocked" | "assigned" | "stopping" | "finished";
+
+interface JobFields extends JobKey {
   /** For optimistic concurrency: a write increments it, and fails if it has changed. */
   readonly version: number;
   readonly work: string;
@@ -31,10 +52,10 @@ export interface JobRecord extends JobKey {
   /** The spec as JSON. */
   readonly spec: string;
   readonly createdAt: Instant;
-  /** A due time or the end of a lease, depending on the phase: read it through `phase.ts`. */
-  readonly dueAt?: Instant | undefined;
-  /** When time alone changes it: at a deadline, or when it is no longer kept. */
-  readonly wakeAt?: Instant | undefined;
+  /** When the next deadline of a pending or running Job passes. */
+  readonly deadlineAt?: Instant | undefined;
+  /** When retention looks at a Job with a final status, and deletes it unless it is still needed. */
+  readonly deleteAt?: Instant | undefined;
   /** Who claimed the current attempt, and when. */
   readonly worker?: string | undefined;
   readonly claimedAt?: Instant | undefined;

@@ -2,7 +2,7 @@ import { type Instant, quote } from "@mesh/input";
 import type { JobWaitFor, Snooze } from "@mesh/jobs";
 import { placeInQueue } from "@mesh/jobs/internal";
 import { factsOf, readJob, storedState } from "./job-state.ts";
-import { delayOf, dueAtOf } from "./phase.ts";
+import { delayOf, queuedFrom } from "./phase.ts";
 import type { JobRecord, JobWrite } from "./records.ts";
 import { promotion } from "./writes.ts";
 
@@ -16,7 +16,7 @@ export const isRealTime = (at: Instant): boolean => at < Date.UTC(9000, 0);
 
 /** What the Job is waiting for. Empty once it is due. */
 export function waitsOf(job: JobRecord, now: Instant): readonly JobWaitFor[] {
-  if ((dueAtOf(job) ?? now) <= now) return [];
+  if ((job.dueAt ?? now) <= now) return [];
   const state = storedState(job);
   return (delayOf(job, state) === "snoozed" && state.job?.snooze?.waits) || [];
 }
@@ -26,7 +26,7 @@ export function waitsOf(job: JobRecord, now: Instant): readonly JobWaitFor[] {
  * own snooze. Undefined once it is due, because it then waits only for a worker.
  */
 export function waitingSince(job: JobRecord, now: Instant): Instant | undefined {
-  return (dueAtOf(job) ?? now) <= now ? undefined : storedState(job).tasks?.at(-1)?.snoozedAt;
+  return (job.dueAt ?? now) <= now ? undefined : storedState(job).tasks?.at(-1)?.snoozedAt;
 }
 
 /** Since when a due Job has been due. `wakeUp` gives it an earlier `dueAt`, to keep its place. */
@@ -38,7 +38,7 @@ export function dueSince(job: JobRecord, dueAt: Instant): Instant {
 /** Ends a wait. The Job gets its first place in the queue back, ahead of those enqueued later. */
 export function wakeUp(job: JobRecord, now: Instant): JobWrite {
   const next = promotion(job, now)?.next as JobRecord;
-  return { before: job, next: { ...next, dueAt: Math.min(job.createdAt, now) } };
+  return { before: job, next: { ...next, ...queuedFrom(Math.min(job.createdAt, now)) } };
 }
 
 /** The due time with which a Job that was interrupted goes before those that came after it. */
@@ -47,8 +47,12 @@ export const placeOf = (job: JobRecord, now: Instant): Instant =>
 
 /** Gives the Job its earlier place in the queue, if the write leaves it due. */
 export function keepingPlace(write: JobWrite | undefined, now: Instant): JobWrite | undefined {
-  if (write?.next === undefined || (dueAtOf(write.next) ?? Infinity) > now) return write;
-  return { ...write, keepsPlace: true, next: { ...write.next, dueAt: placeOf(write.next, now) } };
+  if (write?.next === undefined || (write.next.dueAt ?? Infinity) > now) return write;
+  return {
+    ...write,
+    keepsPlace: true,
+    next: { ...write.next, ...queuedFrom(placeOf(write.next, now)) },
+  };
 }
 
 /** The calls of a parent begin with this, unlike those of an earlier Job with its id. */

@@ -18,8 +18,18 @@ import {
   storedState,
   type WorkState,
 } from "./job-state.ts";
-import { dueAtOf, isClaimed, isFinished, isQueued, isRemote, remoteMark } from "./phase.ts";
-import type { JobRecord, JobWrite, KeptJobs } from "./records.ts";
+import {
+  inPhase,
+  isClaimed,
+  isFinished,
+  isQueued,
+  isRemote,
+  leasedUntil,
+  queuedFrom,
+  unclaimed,
+  wakingAt,
+} from "./phase.ts";
+import type { JobRecord, JobWrite, KeptJobs, Position } from "./records.ts";
 import type { WorkSpec } from "./spec.ts";
 
 /** Periods of retention in days, for each status of a finished Job and for a schedule's history. */
@@ -147,15 +157,16 @@ export function firstSuccess(
   }: { readonly result?: string | undefined; readonly at: Instant; readonly keepSeconds: number },
 ): JobWrite {
   const endedAt = Math.max(at, before.claimedAt ?? at, before.createdAt);
-  const wakeAt = endedAt + keepSeconds * 1000;
-  const version = before.version + 1;
-  const next = {
+  const next: JobRecord = {
     ...before,
-    version,
+    version: before.version + 1,
     status: "succeeded",
+    phase: "finished",
     dueAt: undefined,
+    leaseExpiresAt: undefined,
+    deadlineAt: undefined,
+    deleteAt: endedAt + keepSeconds * 1000,
     endedAt,
-    wakeAt,
     result,
   };
   return { before, next, endsRun: true };
@@ -180,7 +191,7 @@ export function resumingWrite(
   const step = withoutLoss(readJob(before), worker);
   const write = step && reopeningWrite(before, step, retention, now);
   if (!step?.state || !write?.next) return undefined;
-  return { ...write, next: { ...write.next, worker, dueAt: remoteMark("assigned") } };
+  return { ...write, next: { ...write.next, worker, ...inPhase("assigned") } };
 }
 
 function reopeningWrite(
@@ -210,7 +221,7 @@ export function rewoundDelay(
 ): JobWrite | undefined {
   const { job, tasks } = storedState(before);
   const { startAt = now, debounce } = factsOf(before);
-  const storedAt = dueAtOf(before) ?? -Infinity;
+  const storedAt = before.dueAt ?? -Infinity;
   // A due time before the last transition was computed by the new clock.
   const isKept =
     job === undefined ? (before.history ?? debounce) : storedAt < job.updatedAt - skewMs;
@@ -219,15 +230,15 @@ export function rewoundDelay(
   const beganAt = job !== undefined && job.updatedAt > now + skewMs ? job.updatedAt : now;
   const dueAt = Math.max(now, notBefore === undefined ? startAt : now + notBefore - beganAt);
   if (dueAt + skewMs >= storedAt) return undefined;
-  return { before, next: { ...before, version: before.version + 1, dueAt } };
+  return { before, next: { ...before, version: before.version + 1, ...queuedFrom(dueAt) } };
 }
 
 /** The write that makes a queued Job due now, unless it already is. */
 export function promotion(before: JobRecord, now: Instant): JobWrite | undefined {
-  if ((dueAtOf(before) ?? now) <= now) return undefined;
+  if ((before.dueAt ?? now) <= now) return undefined;
   const state = promoteJob(readJob(before), now);
   const history = state === undefined ? before.history : historyText(state, refusalsOf(before));
-  return { before, next: { ...before, version: before.version + 1, dueAt: now, history } };
+  return { before, next: { ...before, version: before.version + 1, ...queuedFrom(now), history } };
 }
 
 /** Adds the handler's result to a write that makes its Job succeed. */
@@ -291,10 +302,13 @@ function nextRecord(
 ): JobRecord {
   const { job } = state;
   const { step, isPlain, retention, now, until } = options;
-  const hasEnded = isTerminalJob(job.status);
-  const wakeAt = hasEnded ? expiryOf(state, retention) : step.wake?.at;
-  const base = { ...record, version: record.version + 1, status: job.status, wakeAt };
-  if (isPlain) return { ...base, dueAt: undefined, endedAt: job.completedAt };
+  const { status } = job;
+  const times = wakingAt(
+    status,
+    isTerminalJob(status) ? expiryOf(state, retention) : step.wake?.at,
+  );
+  const base = { ...record, version: record.version + 1, status, ...times };
+  if (isPlain) return { ...base, ...inPhase("finished"), endedAt: job.completedAt };
   const { actualStatus, desiredStatus, notBefore } = currentTask(state);
   const isOnWorker = !isTerminalTask(actualStatus) && actualStatus !== "pending";
   const assignable = assignableAt(state);
@@ -304,10 +318,9 @@ function nextRecord(
   const startAt = remainingStartOf(record, state);
   return {
     ...base,
-    // The worker keeps its lease until it reports the end.
-    dueAt: isOnWorker
-      ? dueAtOnWorker(record, desiredStatus)
-      : startable && Math.max(startable, startAt),
+    ...(isOnWorker
+      ? positionOnWorker(record, desiredStatus)
+      : unclaimed(status, startable && Math.max(startable, startAt))),
     worker: isOnWorker ? record.worker : undefined,
     claimedAt: undefined,
     endedAt: undefined,
@@ -319,7 +332,7 @@ function nextRecord(
 function remainingStartOf(record: JobRecord, state: WorkState): Instant {
   const { startAt } = factsOf(record);
   if (startAt === undefined || isClaimed(record) || startsOf(state).count > 0) return 0;
-  return Math.min(startAt, dueAtOf(record) ?? startAt);
+  return Math.min(startAt, record.dueAt ?? startAt);
 }
 
 /** The state without its spec, as the `history` column stores it. */
@@ -331,8 +344,11 @@ export function historyText(
   return JSON.stringify({ refusals, snooze, job, tasks: withoutOldMessages(tasks) });
 }
 
-function dueAtOnWorker(job: JobRecord, desired: "running" | "removed"): Instant | undefined {
-  return isRemote(job) && desired === "removed" ? remoteMark("stopping") : job.dueAt;
+/** The worker keeps the Job, and its lease, until it reports the end. */
+function positionOnWorker(job: JobRecord, desired: "running" | "removed"): Position {
+  if (isRemote(job) && desired === "removed") return inPhase("stopping");
+  const { phase, dueAt, leaseExpiresAt } = job;
+  return { phase, dueAt, leaseExpiresAt } as Position;
 }
 
 /** Older messages are dropped, because each attempt would write them all again. */
@@ -362,10 +378,16 @@ export function isOver(state: WorkState): boolean {
 
 /** A claimed Job as it was before, to be claimed later. */
 export function withoutClaim(record: JobRecord, dueAt: number): JobRecord {
-  const next = { ...record, version: record.version + 1, dueAt };
+  const next = { ...record, version: record.version + 1 };
   // Without `claimedAt` the claim is a part of `history`, and clearing columns would not undo it.
-  if (record.claimedAt === undefined) return next;
-  return { ...next, status: "pending", worker: undefined, claimedAt: undefined };
+  if (record.claimedAt === undefined) return { ...next, ...leasedUntil(dueAt) };
+  return {
+    ...next,
+    ...queuedFrom(dueAt),
+    status: "pending",
+    worker: undefined,
+    claimedAt: undefined,
+  };
 }
 
 /** A Job that reuses an id. Its version continues, so that writes for the old Job fail. */
@@ -376,6 +398,6 @@ export const successorOf = (before: JobRecord, job: JobRecord): JobRecord => ({
 
 /** The write that gives a queued Job to a remote worker. */
 export function assignmentOf(job: JobRecord, worker: string, at: Instant) {
-  const dueAt = remoteMark("assigned");
-  return { before: job, next: { ...job, version: job.version + 1, worker, claimedAt: at, dueAt } };
+  const claim = { version: job.version + 1, worker, claimedAt: at };
+  return { before: job, next: { ...job, ...claim, ...inPhase("assigned") } };
 }

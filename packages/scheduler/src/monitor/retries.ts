@@ -5,7 +5,7 @@ import { countRequeued, type Requeued } from "../inspect/requeued.ts";
 import { lastErrorOf } from "../jobs/error-pattern.ts";
 import { sumOf } from "../model/collections.ts";
 import { storedState } from "../model/job-state.ts";
-import { delayOf, dueAtOf } from "../model/phase.ts";
+import { delayOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { isCutBySize } from "../stores/listing.ts";
@@ -94,7 +94,7 @@ function groupsOf(
       return {
         error: lastErrorOf(state, record.spec, redactor?.textOf(record)),
         failedAt: state.tasks?.findLast(({ finishedAt }) => finishedAt)?.finishedAt ?? now,
-        dueAt: dueAtOf(record) ?? now,
+        dueAt: record.dueAt ?? now,
       };
     })
     .sort((a, b) => b.failedAt - a.failedAt || a.dueAt - b.dueAt);

@@ -19,14 +19,7 @@ import { jobEvents, outcomesOf } from "../model/events.ts";
 import type { WorkState } from "../model/job-state.ts";
 import { factsOf, historyOf, newRecord, readJob } from "../model/job-state.ts";
 import { lossOf } from "../model/losses.ts";
-import {
-  isActive,
-  isBlocked,
-  isFinished,
-  isQueued,
-  isRequestedRun,
-  leaseEndOf,
-} from "../model/phase.ts";
+import { isActive, isBlocked, isFinished, isQueued, isRequestedRun } from "../model/phase.ts";
 import type {
   JobRecord,
   JobWrite,
@@ -159,7 +152,7 @@ function reclaimIfExpired(runtime: Runtime, before: JobRecord, now: Instant): Ru
   const state = readJob(before);
 
   const run: RunUpdate = { before, state, events: [] };
-  if ((leaseEndOf(before) ?? Infinity) > now) return run;
+  if ((before.leaseExpiresAt ?? Infinity) > now) return run;
   // Its worker may be alive, and about to renew the lease or store a result.
   if (isRecovering(runtime)) return run;
   return advance(runtime, run, endOf({ record: before }, lossOf(before, now), now).event);

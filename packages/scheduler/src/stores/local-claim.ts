@@ -305,7 +305,7 @@ async function holdJobs(
   if (usage.limits.rateLimit === undefined && !state.hasGroupLimits) return;
 
   // A Job past its deadline uses none of the rate limit: the worker fails it without a start.
-  const starting = jobs.filter(({ seq }) => (held.get(seq)?.record.wakeAt ?? Infinity) > now);
+  const starting = jobs.filter(({ seq }) => (held.get(seq)?.record.deadlineAt ?? Infinity) > now);
   const groups = [...Map.groupBy(starting, ({ groupKey }) => groupKey)].filter(
     ([key]) => key !== NO_GROUP,
   );

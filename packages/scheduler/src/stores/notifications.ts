@@ -1,5 +1,5 @@
-import { isChild } from "../model/job-state.ts";
-import { isLeased, isQueued, phaseOf } from "../model/phase.ts";
+import { isChild, storedState } from "../model/job-state.ts";
+import { isLeased, isQueued } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 import type { Scope } from "./flow.ts";
 
@@ -71,10 +71,10 @@ export function notificationsOf(writes: readonly JobWrite[]): readonly Topic[] {
  * other writes are found by polling.
  */
 export const mayAddNotice = ({ before, next = before }: JobWrite): boolean =>
-  isChild(before) || next.history?.includes(',"waits":[') === true;
+  isChild(before) || storedState(next).job?.snooze?.waits !== undefined;
 
 /** Whether a worker is running the Job, and so must be notified when it changes. */
-const needsNotice = (job: JobRecord): boolean => isLeased(job) || phaseOf(job) === "stopping";
+const needsNotice = (job: JobRecord): boolean => isLeased(job) || job.phase === "stopping";
 
 /** A condition that slows or delays the store without making a call fail. */
 export interface StoreWarning {

@@ -128,13 +128,13 @@ export interface InternalStore extends Store {
   saveJobs(writes: readonly JobWrite[]): Promise<readonly JobKey[]>;
   /** Renews the leases of unchanged Jobs that are not locked, and returns their keys. */
   keepJobs(jobs: readonly JobRecord[], leaseMs: number): Promise<readonly JobKey[]>;
-  /** The unfinished Jobs whose `wakeAt`, a deadline, has passed; the earliest first. */
+  /** The unfinished Jobs whose `deadlineAt` has passed; the earliest first. */
   overdueJobs(limit: number): Promise<readonly JobRecord[]>;
-  /** The earliest `wakeAt` of all Jobs, or of the unfinished ones. */
+  /** The earliest `deadlineAt` or `deleteAt` of all Jobs, or only the earliest deadline. */
   nextWakeAt(only?: "deadlines"): Promise<Instant | undefined>;
   /**
-   * Deletes up to `limit` finished Jobs whose `wakeAt` has passed, as `saveJobs` would. If a Job's
-   * own TTL, or else the query's retention, keeps it longer, its `wakeAt` is postponed instead.
+   * Deletes up to `limit` finished Jobs whose `deleteAt` has passed, as `saveJobs` would. If a Job's
+   * own TTL, or else the query's retention, keeps it longer, its `deleteAt` is postponed instead.
    * With `lagMs`, the store acts as if the time were that much earlier.
    */
   deleteExpired(

@@ -9,7 +9,6 @@ import type { Handler } from "../model/handler.ts";
 import { readJob, type WorkState } from "../model/job-state.ts";
 import { LOST } from "../model/losses.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
-import { leaseEndOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import { stateOf } from "../model/schedule.ts";
 import { firstSuccess, keepSecondsOf } from "../model/writes.ts";
@@ -62,7 +61,7 @@ export function startExecution(
     hasProgressed: false,
     startedAt,
     lease,
-    leaseEndsAt: startedAt + (leaseEndOf(record) ?? 0) - worker.runtime.store.now(),
+    leaseEndsAt: startedAt + (record.leaseExpiresAt ?? 0) - worker.runtime.store.now(),
     abortCauses: NOT_ABORTED,
     isReleased: false,
     ending: undefined,

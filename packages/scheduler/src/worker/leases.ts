@@ -4,6 +4,7 @@ import { readJobs } from "../jobs/maintenance.ts";
 import { endOf, isSameJob, isStartedAnew, sendEvents } from "../jobs/transitions.ts";
 import { readJob } from "../model/job-state.ts";
 import { lossOf } from "../model/losses.ts";
+import { leasedUntil } from "../model/phase.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { withoutClaim } from "../model/writes.ts";
 import { abort, isSameAttempt } from "./executions.ts";
@@ -68,7 +69,7 @@ export async function renewLeases(worker: WorkerState): Promise<Instant | undefi
   const executions = [...worker.running].filter((execution) => needsRenewal(worker, execution));
   if (executions.length === 0) return;
   const leaseMs = currentLeaseMs(worker);
-  const dueAt = store.now() + leaseMs;
+  const lease = leasedUntil(store.now() + leaseMs);
   const leaseEndsAt = worker.clock.elapsed() + leaseMs;
   // A retry can start in this worker while the Job's lost execution still runs. Only the later
   // execution holds the lease.
@@ -77,7 +78,7 @@ export async function renewLeases(worker: WorkerState): Promise<Instant | undefi
   const keys = await store.keepJobs(records, leaseMs);
   const renewed = new Set(keys.flatMap((key) => latest.get(keyText(key)) ?? []));
   for (const execution of renewed) {
-    execution.record = { ...execution.record, dueAt };
+    execution.record = { ...execution.record, ...lease };
     execution.leaseEndsAt = leaseEndsAt;
     execution.lease = "own";
   }

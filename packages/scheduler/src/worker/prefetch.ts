@@ -1,6 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { hasEnded } from "../handlers/execution/execution.ts";
 import { sumOf } from "../model/collections.ts";
+import { leasedUntil } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Cancel } from "../runtime/clock.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
@@ -212,8 +213,8 @@ async function recordAndStart(worker: WorkerState, reserved: readonly JobRecord[
     kept = 0;
   };
   const record = async (before: JobRecord): Promise<readonly JobRecord[]> => {
-    const dueAt = worker.runtime.store.now() + currentLeaseMs(worker);
-    const next = { ...claimedRecord(worker, before, before.version + 1), dueAt };
+    const lease = leasedUntil(worker.runtime.store.now() + currentLeaseMs(worker));
+    const next = { ...claimedRecord(worker, before, before.version + 1), ...lease };
     const write = { before, next };
     // The batched write also fails if another Job's row is locked, so retry this write alone.
     const isStored =

@@ -4,7 +4,6 @@ import { decideStart } from "@mesh/jobs/internal";
 import type { Execution } from "../handlers/execution/execution.ts";
 import { awaitsDefaults } from "../jobs/late-defaults.ts";
 import { readJob } from "../model/job-state.ts";
-import { leaseEndOf } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 import { parseSpec } from "../model/spec.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
@@ -30,7 +29,7 @@ export function checkStart(
   now: Instant,
 ): ReturnType<typeof decideStart> {
   const deadlineAt = spec.activeDeadlineSeconds && deadlineOf(readJob(record).job);
-  return decideStart({ deadlineAt, heldUntil: leaseEndOf(record) as Instant, leaseMs, now });
+  return decideStart({ deadlineAt, heldUntil: record.leaseExpiresAt as Instant, leaseMs, now });
 }
 
 /**
@@ -42,8 +41,8 @@ export function unrecordedStart(
   worker: WorkerState,
   { record: reserved, wasAbandoned }: ReservedJob,
 ): Pick<Execution, "record" | "spec"> | undefined {
-  const { history, scheduleUid, wakeAt } = reserved;
-  if (wasAbandoned || (history ?? scheduleUid ?? wakeAt) !== undefined) return undefined;
+  const { history, scheduleUid, deadlineAt } = reserved;
+  if (wasAbandoned || (history ?? scheduleUid ?? deadlineAt) !== undefined) return undefined;
   if (awaitsDefaults(worker.runtime, reserved)) return undefined;
   const record = claimedRecord(worker, reserved, reserved.version);
   try {
@@ -68,7 +67,9 @@ export function claimedRecord(
     status: "running",
     worker: id,
     claimedAt,
-    dueAt: reserved.reservedUntil,
+    phase: "leased",
+    dueAt: undefined,
+    leaseExpiresAt: reserved.reservedUntil as Instant,
   };
 }
 

@@ -3,6 +3,7 @@ import { jobEvent } from "../model/events.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import { flowOf } from "../model/job-state.ts";
 import { withStoredTimeout } from "../model/losses.ts";
+import { leasedUntil } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import { withoutClaim } from "../model/writes.ts";
 import { sleep } from "../runtime/clock.ts";
@@ -75,13 +76,15 @@ export async function startSuspect(worker: WorkerState, job: ClaimedJob): Promis
     const { record: before } = job;
     const now = runtime.store.now();
     // Renew the claim, so that the wait for other executions uses up neither timeout nor lease.
-    const dueAt = now + currentLeaseMs(worker);
-    const renewed = { ...before, version: before.version + 1, claimedAt: now, dueAt };
+    const lease = leasedUntil(now + currentLeaseMs(worker));
+    const renewed = { ...before, version: before.version + 1, claimedAt: now, ...lease };
     const record = isAccountable ? withStoredTimeout(renewed) : renewed;
     if ((await runtime.store.saveJobs([{ before, next: record }])).length === 0) return false;
     const starting = { record, spec: job.state.job.spec };
     if (worker.isStopped || checkStart(starting, leaseMs, runtime.store.now()) !== "start") {
-      return await releaseClaims(worker, [{ record: { ...record, wakeAt: before.wakeAt } }]);
+      return await releaseClaims(worker, [
+        { record: { ...record, deadlineAt: before.deadlineAt } },
+      ]);
     }
     execution = startExecution(worker, starting, { since: clock.elapsed(), lease: "own" });
     if (runsAlone && isAccountable) endIsolationAfter(worker, execution, isolationMs, reopen);

@@ -107,7 +107,7 @@ it("after a step back, a late reader applies no deadline and no retention early"
   await late.store.deleteExpired({ keepMs: 0, limit: 10 });
   expect(await scheduler.job("done")).toMatchObject({ status: "succeeded" });
   const [waiting] = await late.store.overdueJobs(10);
-  expect(waiting?.wakeAt).toBeGreaterThan(late.store.now());
+  expect(waiting?.deadlineAt).toBeGreaterThan(late.store.now());
 });
 
 it("what a late reader enqueues after the workers have recovered is woken too", async () => {

@@ -4,7 +4,6 @@ import { DatabaseSync } from "node:sqlite";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import type { RemoteJobs } from "../../src/control-plane/remote-jobs.ts";
-import { remoteMark } from "../../src/model/phase.ts";
 import { query } from "../../src/stores/sqlite/statement.ts";
 import type { InternalStore } from "../../src/stores/store.ts";
 import { internalOf, type Store } from "../../src/stores/store.ts";
@@ -26,9 +25,11 @@ const now = () => WRITTEN_AT;
 const COLUMNS = `namespace, id, version, work, status, spec, created_at, wake_at, worker,
   claimed_at, ended_at, history, schedule_uid, run`;
 /** The meanings of the old `due_at`, and the columns that have them now. */
+/** The values of `due_at` that marked a Job on a remote worker in the first formats. */
+const [ASSIGNED, STOPPING] = [8.64e15, 8.64e15 - 1];
 const BEFORE = `${COLUMNS}, case when worker is null then due_at end,
-  case when worker is not null and due_at < ${remoteMark("stopping")} then due_at end,
-  case due_at when ${remoteMark("assigned")} then 'run' when ${remoteMark("stopping")} then 'stop' end`;
+  case when worker is not null and due_at < ${STOPPING} then due_at end,
+  case due_at when ${ASSIGNED} then 'run' when ${STOPPING} then 'stop' end`;
 const AFTER = `${COLUMNS}, case when worker is null then due_at end, lease_expires_at, remote_state`;
 
 async function postgres() {

@@ -184,11 +184,14 @@ export function adapterContract(name: string, make: () => Promise<StoreUnderTest
       await called.opened;
       const load = async () => (await store.loadJobs([{ namespace: "default", id: "j" }]))[0];
       const first = await load();
-      await waitUntil(async () => (await load())?.dueAt !== first?.dueAt, "a change of the lease");
+      await waitUntil(
+        async () => (await load())?.leaseExpiresAt !== first?.leaseExpiresAt,
+        "a change of the lease",
+      );
       const renewed = await load();
       released.open();
       expect(renewed?.status).toBe("running");
-      expect(renewed?.dueAt).toBeGreaterThan(first?.dueAt ?? Infinity);
+      expect(renewed?.leaseExpiresAt).toBeGreaterThan(first?.leaseExpiresAt ?? Infinity);
     });
 
     it("onSucceeded follows a success that is stored after the grace period, once", async () => {

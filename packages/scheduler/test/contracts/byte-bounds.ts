@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import type { HandlerContext } from "../../src/index.ts";
+import { inPhase } from "../../src/model/phase.ts";
 import type { JobWrite } from "../../src/model/records.ts";
 import type { SqlDatabase } from "../../src/stores/sql/dialect.ts";
 import { sqlManage } from "../../src/stores/sql/manage.ts";
@@ -150,7 +151,7 @@ export function byteBoundContract(name: string, make: MakeMeteredStore): void {
       const queues = [{ name: "render", running: 0, mayReserve: false }];
       const claim = { worker: "w", leaseMs: 1_000, writes: [], queues, slots: 50, ahead: 0 };
       const writes = (await exchange(claim)).jobs.map(({ record: before }): JobWrite => {
-        const ending = { status: "succeeded", endedAt: store.now(), dueAt: undefined };
+        const ending = { status: "succeeded", endedAt: store.now(), ...inPhase("finished") };
         const result = JSON.stringify({ value: TEXT });
         return { before, next: { ...before, ...ending, version: before.version + 1, result } };
       });

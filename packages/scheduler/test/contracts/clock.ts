@@ -34,7 +34,7 @@ export function clockContract(name: string, newStore: () => Promise<SteppedStore
         await step(-HOUR);
         await store.wakeAhead();
       },
-      async secondsLeft(id: string, field: "dueAt" | "reservedUntil" = "dueAt") {
+      async secondsLeft(id: string, field: "dueAt" | "leaseExpiresAt" | "reservedUntil" = "dueAt") {
         const [record] = await store.loadJobs([{ namespace: "default", id }]);
         return (Number(record?.[field]) - store.now()) / 1000;
       },
@@ -113,8 +113,8 @@ export function clockContract(name: string, newStore: () => Promise<SteppedStore
       await claimJobs(store, claim);
       await reserveJobs(store, claim);
       await stepBack();
-      expect(await secondsLeft("leased")).toBeGreaterThanOrEqual(30);
-      expect(await secondsLeft("leased")).toBeLessThanOrEqual(40);
+      expect(await secondsLeft("leased", "leaseExpiresAt")).toBeGreaterThanOrEqual(30);
+      expect(await secondsLeft("leased", "leaseExpiresAt")).toBeLessThanOrEqual(40);
       expect(await secondsLeft("reserved", "reservedUntil")).toBeGreaterThanOrEqual(30);
       expect(await secondsLeft("reserved", "reservedUntil")).toBeLessThanOrEqual(40);
       await step(41);
@@ -128,8 +128,8 @@ export function clockContract(name: string, newStore: () => Promise<SteppedStore
       await heartbeat("long-lease", 900_000);
       await claimJobs(store, { ...claim, worker: "long-lease", leaseMs: 900_000 });
       await stepBack();
-      expect(await secondsLeft("long")).toBeGreaterThanOrEqual(900);
-      expect(await secondsLeft("long")).toBeLessThanOrEqual(910);
+      expect(await secondsLeft("long", "leaseExpiresAt")).toBeGreaterThanOrEqual(900);
+      expect(await secondsLeft("long", "leaseExpiresAt")).toBeLessThanOrEqual(910);
     });
 
     it("keeps a start time, and is reported once with its size", async () => {

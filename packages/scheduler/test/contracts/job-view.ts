@@ -3,6 +3,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type HandlerContext, type WorkContext } from "../../src/index.ts";
 import { summaryOf } from "../../src/inspect/views.ts";
 import { factsOf, readJob } from "../../src/model/job-state.ts";
+import { queuedFrom } from "../../src/model/phase.ts";
 import type { SqlDatabase } from "../../src/stores/sql/dialect.ts";
 import { WRITTEN_AT } from "../fixtures/e67ec33/read.ts";
 import { claimJobs } from "../support/claims.ts";
@@ -46,7 +47,6 @@ export function jobViewContract(
     for (const record of records) {
       const { job, tasks } = readJob(record);
       const { attempts, firstStartedAt: startedAt, endedAt } = summaryOf(record);
-      const isWaiting = record.worker === undefined;
       expect(await view(job.id, job.namespace)).toEqual({
         namespace: job.namespace,
         id: job.id,
@@ -59,11 +59,11 @@ export function jobViewContract(
         schedule: record.scheduleUid === undefined ? null : job.id.split("-")[0],
         scheduled_at: iso(factsOf(record).scheduledAt),
         created_at: iso(job.createdAt),
-        due_at: isWaiting ? iso(record.dueAt) : null,
+        due_at: iso(record.dueAt),
         started_at: iso(startedAt),
         finished_at: iso(endedAt),
         worker: tasks.at(-1)?.nodeId ?? null,
-        lease_expires_at: isWaiting ? null : iso(record.dueAt),
+        lease_expires_at: iso(record.leaseExpiresAt),
       });
     }
   });
@@ -121,7 +121,7 @@ export function jobViewContract(
     const [retry] = await store.loadJobs([{ namespace: "default", id: "backing-off" }]);
     if (retry === undefined) throw new Error("the fixture has no retry");
     await store.saveJobs([
-      { before: retry, next: { ...retry, version: retry.version + 1, dueAt: NOW } },
+      { before: retry, next: { ...retry, version: retry.version + 1, ...queuedFrom(NOW) } },
     ]);
     await claimJobs(store, { works: ["flaky"], worker: "local", limit: 1, leaseMs: 5 });
     expect(await view("backing-off")).toMatchObject({

@@ -8,6 +8,7 @@ import {
 } from "../../src/index.ts";
 import { endOf, sendEvents } from "../../src/jobs/transitions.ts";
 import { readJob } from "../../src/model/job-state.ts";
+import { queuedFrom } from "../../src/model/phase.ts";
 import type { JobRecord } from "../../src/model/records.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import type { InternalStore } from "../../src/stores/store.ts";
@@ -308,7 +309,11 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       const records = await store.loadJobs(keys);
       const writes = records.map((before) => ({
         before,
-        next: { ...before, version: before.version + 1, dueAt: before.createdAt + 3_600_000 },
+        next: {
+          ...before,
+          version: before.version + 1,
+          ...queuedFrom(before.createdAt + 3_600_000),
+        },
       }));
       expect(await store.saveJobs(writes.slice(0, 1))).toHaveLength(1);
       expect(await store.saveJobs(writes)).toEqual([{ namespace: "default", id: records[1]?.id }]);

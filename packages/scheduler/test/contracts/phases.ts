@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type JobContext } from "../../src/index.ts";
-import { phaseOf, queuedStateOf } from "../../src/model/phase.ts";
+import { queuedStateOf } from "../../src/model/phase.ts";
 import { assignmentOf } from "../../src/model/writes.ts";
 import { claimJobs } from "../support/claims.ts";
 import type { StoreUnderTest } from "./jobs.ts";
@@ -50,11 +50,11 @@ export function phaseContract(name: string, make: () => Promise<StoreUnderTest>)
 
     const keys = [...ids, debounced.id].map((id) => ({ namespace: "default", id }));
     const jobs = await store.loadJobs(keys);
-    const phases = Object.fromEntries(jobs.map((job) => [job.work, phaseOf(job)]));
+    const phases = Object.fromEntries(jobs.map((job) => [job.work, job.phase]));
     const expected = Object.entries({ ...EXPECTED, debounced: ["queued", "debounced"] });
     expect(phases).toEqual(Object.fromEntries(expected.map(([id, [phase]]) => [id, phase])));
 
-    const waiting = jobs.filter((job) => ["queued", "blocked"].includes(phaseOf(job)));
+    const waiting = jobs.filter((job) => ["queued", "blocked"].includes(job.phase));
     const ofRecords = waiting.map((job) => [job.work, queuedStateOf(job, store.now())]);
     const counted = await store.monitor.countQueued(Object.keys(Object.fromEntries(ofRecords)), 9);
     const states = expected.flatMap(([id, [, state]]) => (state ? [[id, state]] : []));

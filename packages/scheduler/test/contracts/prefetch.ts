@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type EnqueuedJob } from "../../src/index.ts";
+import { leasedUntil } from "../../src/model/phase.ts";
 import { firstSuccess } from "../../src/model/writes.ts";
 import { readOverview } from "../../src/monitor/overview.ts";
 import type { Exchange } from "../../src/stores/exchange.ts";
@@ -124,7 +125,7 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
           if (!record.worker) minutes.reserved.add(minutesTo(record.reservedUntil));
         }
         for (const { next } of request.writes) {
-          if (next?.status === "running") minutes.leased.add(minutesTo(next.dueAt));
+          if (next?.status === "running") minutes.leased.add(minutesTo(next.leaseExpiresAt));
         }
         return result;
       };
@@ -352,7 +353,7 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
       const { id, open, scheduler } = await stuckWorker(silent, reserved, end);
       const writes = (await all()).flatMap((before) => {
         const claim = { status: "running", worker: "other", claimedAt: store.now() };
-        const next = { ...before, ...claim, version: before.version + 1, dueAt: 8e12 };
+        const next = { ...before, ...claim, version: before.version + 1, ...leasedUntil(8e12) };
         return before.id === id ? [{ before, next }] : [];
       });
       expect(await store.saveJobs(writes)).toHaveLength(1);

@@ -188,7 +188,7 @@ export function releasedBasicContract(released: ReleasedStore) {
     onTestFinished(() => scheduler.stop());
     const progress = async () => ({
       open: (await store.listJobs({ limit: 1000 }))
-        .filter(({ status, dueAt }) => /pending|running/.test(status) || dueAt !== undefined)
+        .filter(({ phase }) => phase !== "finished")
         .map(({ id }) => id),
       attempts: calls.map((call) => `${call.runId} ${call.attempt}`).sort(),
     });

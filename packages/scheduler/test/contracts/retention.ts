@@ -7,6 +7,7 @@ import { recordOfJob } from "../../src/jobs/enqueue.ts";
 import { passTime } from "../../src/jobs/maintenance.ts";
 import { endOf } from "../../src/jobs/transitions.ts";
 import { readJob } from "../../src/model/job-state.ts";
+import { leasedUntil } from "../../src/model/phase.ts";
 import type { JobRecord } from "../../src/model/records.ts";
 import { advanceJob, assignmentOf, firstSuccess } from "../../src/model/writes.ts";
 import type { Runtime } from "../../src/runtime/context.ts";
@@ -67,7 +68,7 @@ const claimed = (job: JobRecord, at: number): JobRecord => ({
   status: "running",
   worker: "worker",
   claimedAt: at,
-  dueAt: at + 1_000 * DAY,
+  ...leasedUntil(at + 1_000 * DAY),
 });
 
 /** How every store orders deadlines and retention. */
@@ -280,7 +281,7 @@ export function deleteExpiredContract(name: string, make: MakeStore): void {
       await fill(store, planned);
       const page = await store.deleteExpired({ keepMs: keepDays * DAY, limit: 100 });
       // Only a Job that a worker still has is left to the state machine.
-      expect(page.undecided.filter(({ dueAt }) => dueAt === undefined)).toEqual([]);
+      expect(page.undecided.filter(({ phase }) => phase === "finished")).toEqual([]);
       await drain({ ...runtime, retention });
       expect(await contentsOf(store)).toEqual(expected);
     });

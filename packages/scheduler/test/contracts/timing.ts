@@ -53,7 +53,7 @@ function worldOf(storeAt: StoreAt, act: Handler = () => setImmediate()) {
     expect([await runAt(seconds - 0.001), await runAt(seconds)]).toEqual([[], [id]]);
   const deadline = async (id = "j") => {
     const [job] = await store.loadJobs([{ namespace: "default", id }]);
-    return (Number(job?.wakeAt) - START) / 1000;
+    return (Number(job?.deadlineAt) - START) / 1000;
   };
   return { scheduler, store, events, runAt, expectStart, deadline };
 }

@@ -4,6 +4,7 @@ import { createScheduler, type FlowLimits } from "../../src/index.ts";
 import { endOf, prepareEvent } from "../../src/jobs/transitions.ts";
 import { sumOf } from "../../src/model/collections.ts";
 import { flowOf } from "../../src/model/job-state.ts";
+import { leasedUntil } from "../../src/model/phase.ts";
 import type { JobRecord, JobWrite } from "../../src/model/records.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import type { InternalStore } from "../../src/stores/store.ts";
@@ -70,7 +71,11 @@ export async function claimWorld(
 
   function writeOf({ record, holder }: ModelJob, outcome: Outcome): JobWrite | undefined {
     const isReserved = record.worker === undefined;
-    const lease = { worker: holder, claimedAt: clock.now, dueAt: record.reservedUntil };
+    const lease = {
+      worker: holder,
+      claimedAt: clock.now,
+      ...leasedUntil(Number(record.reservedUntil)),
+    };
     const started: JobRecord = isReserved ? { ...record, ...lease, status: "running" } : record;
     if (outcome === "stopped" || outcome === "failed") {
       const ending = outcome === "stopped" ? { status: outcome, exitCode: 0 } : { status: outcome };
@@ -87,7 +92,7 @@ export async function claimWorld(
       const write = writeOf(job, outcomes[i % outcomes.length] ?? "kept");
       if (write === undefined) return [];
       job.record = write.next as JobRecord;
-      timers.add(job.record.dueAt);
+      timers.add(job.record.dueAt ?? job.record.leaseExpiresAt);
       if (job.record.status === "pending") job.holder = undefined;
       else if (!isRunning(job)) queue.jobs.delete(job.record.id);
       return write;

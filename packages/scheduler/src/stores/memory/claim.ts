@@ -1,6 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { earliest } from "../../model/collections.ts";
 import { NO_GROUP } from "../../model/flow-keys.ts";
+import { leasedUntil } from "../../model/phase.ts";
 import { type JobRecord, keyText } from "../../model/records.ts";
 import type { ReservedJob } from "../exchange.ts";
 import type { QueueTransaction } from "../local-claim.ts";
@@ -103,7 +104,7 @@ export function pickOperations(
         // Writes do not wait for a claim, so skip a Job that has changed since it was picked.
         if (jobs.get(keyText(job)) !== job) continue;
         const flow = job.flow?.debounceKey ? { ...job.flow, uniqueKey: undefined } : job.flow;
-        const lease = { status: "running", worker, claimedAt: at, dueAt: until };
+        const lease = { status: "running", worker, claimedAt: at, ...leasedUntil(until) };
         const record = { ...job, ...lease, flow, version: job.version + 1 };
         jobs.set(keyText(job), record);
         leased.set(seq, { record, wasAbandoned: false });

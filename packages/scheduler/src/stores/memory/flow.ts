@@ -9,6 +9,7 @@ import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { compare } from "../../model/collections.ts";
 import { groupPathOf, NO_GROUP } from "../../model/flow-keys.ts";
+import { storedState } from "../../model/job-state.ts";
 import { isLeased, isQueued } from "../../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import type { ExchangeRequest, ExchangeResult, ServedQueue } from "../exchange.ts";
@@ -355,11 +356,12 @@ function enqueueOperations(tables: FlowTables, now: () => Instant, notify: (topi
       return records.flatMap(({ namespace, id, work }) => {
         const index = all.indexOf(jobs.get(keyText({ namespace, id })) as JobRecord);
         const later = all.findLast(
-          ({ flow, status, history = "", ...other }, i) =>
+          ({ flow, status, ...other }, i) =>
             i > index &&
             other.work === work &&
             flow?.debounceKey === all[index]?.flow?.debounceKey &&
-            (status !== "cancelled" || history.includes('"startedAt"')),
+            (status !== "cancelled" ||
+              storedState(other).tasks?.some(({ startedAt }) => startedAt !== undefined)),
         );
         return later ? { namespace, id, laterId: later.id } : [];
       });

@@ -1,26 +1,22 @@
 import type { Instant } from "@mesh/input";
-import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { earliest } from "../../model/collections.ts";
 import { isFinished } from "../../model/phase.ts";
-import type { JobRecord, KeptRecords, ScheduleRecord } from "../../model/records.ts";
+import type { KeptRecords, ScheduleRecord } from "../../model/records.ts";
 import type { InternalStore } from "../store.ts";
 import type { SweepPosition, SweepStore } from "../sweeps.ts";
 import { dueBy, type Tables } from "./tables.ts";
 
 /** The memory store's deadlines and retention. It leaves every expired Job to its caller. */
 export function retentionMethods(tables: Tables, now: () => Instant) {
-  const jobsWith = (only?: "deadlines" | "expiries"): readonly JobRecord[] =>
-    [...tables.jobs.values()].filter(
-      ({ status, wakeAt }) =>
-        wakeAt !== undefined &&
-        (only === undefined || isTerminalJob(status as JobStatus) === (only === "expiries")),
-    );
-  const wakeAtOf = ({ wakeAt }: JobRecord): Instant | undefined => wakeAt;
+  const { jobs } = tables;
   return {
-    overdueJobs: async (limit) => dueBy(jobsWith("deadlines"), now(), limit, wakeAtOf),
-    nextWakeAt: async (only) => earliest(jobsWith(only).map(wakeAtOf)),
+    overdueJobs: async (limit) => dueBy(jobs.values(), now(), limit, (job) => job.deadlineAt),
+    nextWakeAt: async (only) =>
+      earliest(
+        [...jobs.values()].map((job) => job.deadlineAt ?? (only ? undefined : job.deleteAt)),
+      ),
     async deleteExpired({ limit, lagMs = 0 }) {
-      const undecided = dueBy(jobsWith("expiries"), now() - lagMs, limit, wakeAtOf);
+      const undecided = dueBy(jobs.values(), now() - lagMs, limit, (job) => job.deleteAt);
       return { isBusy: false, hasMore: undecided.length === limit, undecided };
     },
     // Only a control plane keeps latest runs, and it needs a SQL store.

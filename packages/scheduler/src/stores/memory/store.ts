@@ -1,14 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { earliest } from "../../model/collections.ts";
 import { storedState } from "../../model/job-state.ts";
-import {
-  dueAtOf,
-  isActive,
-  isBlocked,
-  isLeased,
-  isRequestedRun,
-  leaseEndOf,
-} from "../../model/phase.ts";
+import { isActive, isBlocked, isLeased, isRequestedRun, leasedUntil } from "../../model/phase.ts";
 import type {
   JobRecord,
   JobWrite,
@@ -120,24 +113,21 @@ function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: New
     largeSizes: async () => [],
     loadJobs: async (keys) => keys.flatMap((key) => jobs.get(keyText(key)) ?? []),
     async lapsedJobs(works, limit, options) {
-      const claimed = [...jobs.values()].filter(
-        ({ work, worker }) =>
-          worker !== undefined && (options?.ofAllHandlers || works.includes(work)),
+      const own = [...jobs.values()].filter(
+        ({ work }) => options?.ofAllHandlers || works.includes(work),
       );
-      return dueBy(claimed, now(), limit, leaseEndOf);
+      return dueBy(own, now(), limit, (job) => job.leaseExpiresAt);
     },
     async nextLeaseEnd(works) {
-      const all = [...jobs.values()].filter(
-        ({ work, worker }) => works.includes(work) && worker !== undefined,
-      );
-      return earliest(all.map(({ dueAt }) => dueAt));
+      const own = [...jobs.values()].filter(({ work }) => works.includes(work));
+      return earliest(own.map((job) => job.leaseExpiresAt));
     },
     async keepJobs(records, leaseMs) {
       const kept = records.filter((job) => {
         const now = jobs.get(keyText(job));
         return isUnchanged(job, now) && now !== undefined && isActive(now);
       });
-      for (const job of kept) jobs.set(keyText(job), { ...job, dueAt: now() + leaseMs });
+      for (const job of kept) jobs.set(keyText(job), { ...job, ...leasedUntil(now() + leaseMs) });
       return kept.map(keyOf);
     },
   } satisfies Partial<InternalStore>;
@@ -288,7 +278,7 @@ function wakeAhead({ schedules, jobs }: Tables, at: Instant, notify: (topic: Top
     if (isAhead) schedules.set(uid, { ...one, wakeAt: at });
   }
   for (const job of jobs.values()) {
-    if ((dueAtOf(job) ?? at) <= at) continue;
+    if ((job.dueAt ?? at) <= at) continue;
     // Only a Job whose last write is in the future shows that the clock was set back.
     const isAhead = (storedState(job).job?.updatedAt ?? job.createdAt) > at;
     const next = isAhead && rewoundDelay(job, at, 0)?.next;

@@ -1,7 +1,6 @@
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { sumOf } from "../../model/collections.ts";
 import { parentOf } from "../../model/job-state.ts";
-import { dueAtOf } from "../../model/phase.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import { type ChildSummary, summarizeChild } from "../child-summaries.ts";
 import type { Edge, JobDataEntry } from "../job-data.ts";
@@ -192,7 +191,7 @@ export function noticeWrite(tables: Tables, before: JobRecord, next: JobRecord |
   if (tables.watched.has(keyText(before))) {
     if (ends) addNotice(tables, before, "ended");
     if (next === undefined) tables.watched.delete(keyText(before));
-    else if ((dueAtOf(next) ?? -Infinity) > next.createdAt) addNotice(tables, before, "changed");
+    else if ((next.dueAt ?? -Infinity) > next.createdAt) addNotice(tables, before, "changed");
   }
   if (!ends || next?.status !== "failed") return;
   for (const edge of tables.edges.values()) {

@@ -39,7 +39,7 @@ export function batchWrites(
   };
 }
 
-const NEW = ["namespace", "id", "work", "spec", "run", "createdAt", "dueAt", "wakeAt"] as const;
+const NEW = ["namespace", "id", "work", "spec", "run", "createdAt", "dueAt", "deadlineAt"] as const;
 
 /**
  * Whether the fast path can store this Job: a first-attempt success on `worker`, with a key that
@@ -55,7 +55,7 @@ const COMPLETED = [
   "version",
   "claimedAt",
   "endedAt",
-  "wakeAt",
+  "deleteAt",
   "result",
 ] as const;
 

@@ -40,8 +40,8 @@ export function callerEnqueue(
       return run(insertMany, [insertRows(jobs)]);
     }
     const { namespace, id, work, spec, run: facts = null, createdAt } = job;
-    const { dueAt = null, wakeAt = null } = job;
-    return run(insertOne, [namespace, id, work, spec, facts, createdAt, dueAt, wakeAt]);
+    const { dueAt = null, deadlineAt = null } = job;
+    return run(insertOne, [namespace, id, work, spec, facts, createdAt, dueAt, deadlineAt]);
   };
   return {
     async insertWithin(transaction, jobs) {

@@ -1,7 +1,6 @@
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
 import { inNeutralContext } from "../../model/neutral-context.ts";
-import { leaseEndOf } from "../../model/phase.ts";
 import type { Run } from "../database.ts";
 import type { InternalStore } from "../store.ts";
 import type { Calls } from "./calls.ts";
@@ -148,7 +147,7 @@ export function withDatabaseClock(store: InternalStore, clock: DatabaseClock): I
     clock: { isStale: clock.isStale, refresh: clock.refresh },
     lapsedJobs: async (...query) =>
       (await confirmed(store.lapsedJobs(...query))).filter(
-        (job) => (leaseEndOf(job) ?? job.reservedUntil ?? -Infinity) <= clock.earliest(),
+        (job) => (job.leaseExpiresAt ?? job.reservedUntil ?? -Infinity) <= clock.earliest(),
       ),
     overdueJobs: (limit) => confirmed(store.overdueJobs(limit)),
   };

@@ -1,13 +1,13 @@
 import type { Instant } from "@mesh/input";
 import { isSorted } from "../../model/flow-keys.ts";
 import { parentOf } from "../../model/job-state.ts";
-import { dueAtOf, leaseEndOf, phaseOf, remoteMark } from "../../model/phase.ts";
-import type { JobKey, JobRecord } from "../../model/records.ts";
+import { inPhase, leasedUntil, unclaimed, wakingAt } from "../../model/phase.ts";
+import type { JobKey, JobRecord, Position } from "../../model/records.ts";
 import type { Columns, Row, Rows } from "../database.ts";
 import type { ReservedJob } from "../exchange.ts";
 
-// `JobRecord.dueAt` encodes a due time, the end of a lease, or a remote state. The jobs table has a
-// column for each of these, and only this file converts between the two forms.
+// The jobs table has no column for a Job's phase, which follows from the columns that are set. Its
+// `wake_at` is the deadline of a pending or running Job, and the deletion time of any other.
 
 /** The select list that `jobOf` reads, for the table alias `j`. */
 export const JOB_COLUMNS = `
@@ -28,8 +28,11 @@ export const IS_UNFINISHED =
 
 /** Converts a row of the jobs table to a `JobRecord`. */
 export function jobOf(row: Row): JobRecord {
-  const remote =
-    row.remote_state && remoteMark(row.remote_state === "run" ? "assigned" : "stopping");
+  const { phase, dueAt, leaseExpiresAt } = positionOf(row);
+  const { deadlineAt, deleteAt } = wakingAt(
+    row.status as string,
+    (row.wake_at ?? undefined) as Instant,
+  );
   return {
     namespace: row.namespace,
     id: row.id,
@@ -38,11 +41,11 @@ export function jobOf(row: Row): JobRecord {
     status: row.status,
     spec: row.spec,
     createdAt: row.created_at,
-    dueAt:
-      remote ??
-      (row.worker === null ? row.due_at : (row.lease_expires_at ?? row.due_at)) ??
-      undefined,
-    wakeAt: row.wake_at ?? undefined,
+    phase,
+    dueAt,
+    leaseExpiresAt,
+    deadlineAt,
+    deleteAt,
     worker: row.worker ?? undefined,
     claimedAt: row.claimed_at ?? undefined,
     endedAt: row.ended_at ?? undefined,
@@ -52,6 +55,14 @@ export function jobOf(row: Row): JobRecord {
     reservedUntil: row.reserved_until ?? undefined,
     result: row.result ?? undefined,
   } as JobRecord;
+}
+
+function positionOf(row: Row): Position {
+  if (row.remote_state) return inPhase(row.remote_state === "run" ? "assigned" : "stopping");
+  const dueAt = (row.due_at ?? undefined) as Instant | undefined;
+  // The first formats stored the end of a lease in `due_at`.
+  const leaseEnd = row.worker ? ((row.lease_expires_at as Instant | null) ?? dueAt) : undefined;
+  return leaseEnd === undefined ? unclaimed(row.status as string, dueAt) : leasedUntil(leaseEnd);
 }
 
 /**
@@ -75,8 +86,11 @@ export function takenJob(
     status: hasLease ? "running" : "pending",
     spec: row.spec,
     createdAt: row.created_at,
-    dueAt: hasLease ? until : row.due_at,
-    wakeAt: row.wake_at ?? undefined,
+    phase: hasLease ? "leased" : "queued",
+    dueAt: hasLease ? undefined : row.due_at,
+    leaseExpiresAt: hasLease ? until : undefined,
+    deadlineAt: row.wake_at ?? undefined,
+    deleteAt: undefined,
     worker,
     claimedAt: hasLease ? at : undefined,
     endedAt: undefined,
@@ -164,17 +178,17 @@ export const JOB_INSERT: Columns = [
 
 /** The row for updating a Job: its identity, and every column that can change. */
 export function updateOf(job: JobRecord): Record<string, unknown> {
-  const phase = phaseOf(job);
+  const { phase } = job;
   return {
     namespace: job.namespace,
     id: job.id,
     createdAt: job.createdAt,
     version: job.version,
     status: job.status,
-    dueAt: dueAtOf(job),
-    leaseExpiresAt: leaseEndOf(job),
+    dueAt: job.dueAt,
+    leaseExpiresAt: job.leaseExpiresAt,
     remoteState: phase === "assigned" ? "run" : phase === "stopping" ? "stop" : undefined,
-    wakeAt: job.wakeAt,
+    wakeAt: job.deadlineAt ?? job.deleteAt,
     worker: job.worker,
     claimedAt: job.claimedAt,
     endedAt: job.endedAt,

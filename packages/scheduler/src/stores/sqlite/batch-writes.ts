@@ -1,5 +1,5 @@
 import type { JobWrite } from "../../model/records.ts";
-import type { Row, Run } from "../database.ts";
+import type { Columns, Row, Run } from "../database.ts";
 import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
 import { isFirstSuccess, isFresh, JOB_INSERT, JOB_UPDATE } from "../sql/job-rows.ts";
 import { jobStatements } from "../sql/job-statements.ts";
@@ -10,13 +10,16 @@ import { ONE_ROW } from "./statement.ts";
 // SQLite's cost grows with each parameter, and with each index on an updated column, so they name
 // only the columns that they need.
 
+const NEW: Columns = [...JOB_INSERT, ["deadlineAt", "wake_at", "bigint"]];
+const COMPLETED: Columns = [...JOB_UPDATE, ["deleteAt", "wake_at", "bigint"]];
+
 /**
  * Inserts new Jobs. It has no conflict clause, so `prepare` can insert many rows with each call.
  */
 const INSERT_NEW = `insert into mesh_jobs (
     namespace, id, work, spec, run, created_at, due_at, wake_at, version, status)
-  select i."namespace", i."id", i."work", i."spec", i."run", i."createdAt", i."dueAt", i."wakeAt",
-    1, 'pending' from ${ONE_ROW} i where true`;
+  select i."namespace", i."id", i."work", i."spec", i."run", i."createdAt", i."dueAt",
+    i."deadlineAt", 1, 'pending' from ${ONE_ROW} i where true`;
 
 const COMPLETE = `update mesh_jobs
   set version = i."version",
@@ -24,7 +27,7 @@ const COMPLETE = `update mesh_jobs
     worker = i."worker",
     claimed_at = i."claimedAt",
     ended_at = i."endedAt",
-    wake_at = i."wakeAt",
+    wake_at = i."deleteAt",
     result = i."result",
     due_at = null,
     lease_expires_at = null,
@@ -36,7 +39,7 @@ const COMPLETE = `update mesh_jobs
 export const sqliteInsertNew =
   ({ run }: SqlDatabase): NonNullable<JobDriver["insertNew"]> =>
   (jobs) =>
-    jobs.every(isFresh) ? run(INSERT_NEW, [{ columns: JOB_INSERT, items: jobs }]) : undefined;
+    jobs.every(isFresh) ? run(INSERT_NEW, [{ columns: NEW, items: jobs }]) : undefined;
 
 /** Returns a function that stores attempts' results, and returns the keys without a conflict. */
 export function resultWriter(
@@ -47,7 +50,7 @@ export function resultWriter(
     const items = writes.flatMap(({ next }) => (next && isFirstSuccess(next) ? next : []));
     const others = writes.filter(({ next }) => !(next && isFirstSuccess(next)));
     return [
-      ...(items.length === 0 ? [] : await send(COMPLETE, [{ columns: JOB_UPDATE, items }])),
+      ...(items.length === 0 ? [] : await send(COMPLETE, [{ columns: COMPLETED, items }])),
       ...(others.length === 0 ? [] : await send(update, [writeRows(others)])),
     ];
   };
