@@ -22,6 +22,11 @@ const root = fileURLToPath(new URL("../../..", import.meta.url));
 /** A script that starts the agent of the release for as long as its file exists. */
 const choose = `if [ -e "$0" ]; then node=$1; shift 2; set -- "$node" "$0" "$@"; fi; exec "$@"`;
 
+/** Stands in for @noble/hashes 1, whose entries have no extension and which hashes strings. */
+const HASHES = `import { hash } from "node:crypto";
+  export const sha256 = (data) => hash("sha256", data, "buffer");
+  export const bytesToHex = (bytes) => bytes.toString("hex");`;
+
 /** Builds the agent from the Git history, which a shallow clone lacks. */
 async function buildAgent(release: string, folder: string): Promise<string> {
   const [archive, outfile] = [join(folder, "release.tar"), join(folder, "apps/agent/dist/main.js")];
@@ -29,7 +34,10 @@ async function buildAgent(release: string, folder: string): Promise<string> {
   execFileSync("git", ["archive", "-o", archive, release, ...paths], { cwd: root });
   execFileSync("tar", ["-xf", archive, "-C", folder]);
   symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
+  const hashes = join(folder, "hashes.mjs");
+  writeFileSync(hashes, HASHES);
   const toSource = ({ path }: { path: string }) => {
+    if (path.startsWith("@noble/hashes/")) return { path: hashes };
     const [, name, entry = "index"] = path.split("/");
     const source = join(folder, `packages/${name}/src/${entry}.ts`);
     return existsSync(source) ? { path: source } : undefined;
