@@ -218,7 +218,7 @@ export function releasedSharedQueuesContract(released: ReleasedStore) {
       () => gate,
     );
     const [scheduler, other] = [connect(), connect()];
-    onTestFinished(openGate);
+    onTestFinished(() => openGate());
     await scheduler.resumeWork("outbox");
     await scheduler.resumeWork("books", { group: "paused" });
     await Promise.all([scheduler, other].map((worker) => worker.start({ concurrency: 50 })));

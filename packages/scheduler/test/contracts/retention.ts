@@ -97,7 +97,7 @@ export function retentionContract(name: string, make: MakeStore): void {
         onEvent() {},
       });
       onTestFinished(() => scheduler.stop());
-      onTestFinished(resume);
+      onTestFinished(() => resume());
       await scheduler.start();
       const status = async () => (await scheduler.job("late"))?.status;
       await eventually(status).toBe("failed");

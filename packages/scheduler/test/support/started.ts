@@ -32,7 +32,7 @@ export async function started(
 }
 
 /** A promise that the test resolves. */
-export function gate() {
+export function gate(): { open: () => void; opened: Promise<void> } {
   const { promise: opened, resolve: open } = Promise.withResolvers<void>();
   return { open, opened };
 }
