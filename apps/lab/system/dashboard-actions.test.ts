@@ -67,7 +67,7 @@ inChromium("what can be done from the dashboard", () => {
 
   it("what an outage has missed is run, each occurrence once", async () => {
     await open("#/schedules");
-    await waitForText(page, "did not run 14 times, from Wed 22:40 to 00:50");
+    await waitForText(page, "did not run 14 times, from Wed 22:40 to today 00:50");
     const { will, did } = await doAction(page, "Backfill missed runs");
     expect(will).toMatch(/^Starts a run for each occurrence from .* that has none: 14 in all/);
     expect(did).toBe("14 runs created.");

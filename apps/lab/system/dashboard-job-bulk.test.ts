@@ -77,6 +77,7 @@ inChromium("bulk actions of the dashboard", () => {
     expect(await page.locator("dialog dd").allTextContents()).toEqual([
       "sync-crm",
       "acme",
+      "default",
       expect.stringMatching(/^sync-\d+, .* and 2,390 more$/),
     ]);
     await scheduler.enqueue({ work: "sync-crm", id: "late", group: "acme", input: {} });
@@ -88,7 +89,7 @@ inChromium("bulk actions of the dashboard", () => {
 
   it("lists and cancels only the Jobs of a backlog cause", async () => {
     const { page, url, errors, scheduler, counts } = await open("#/workers");
-    const ids = ["later-2", "later-1"];
+    const ids = ["later-1", "later-2"];
     const startAt = new Date(Date.now() + 86_400_000);
     await scheduler.enqueueMany(ids.map((id) => ({ work: "sync-crm", id, input: {}, startAt })));
     await page.goto(`${url}#/overview?work=sync-crm`);

@@ -142,6 +142,21 @@ inChromium("the Jobs in the dashboard", () => {
     expect(await bar.locator("progress").getAttribute("style")).toContain("--failed: 100%");
   });
 
+  it("a row gives its step's error and its namespace, which a Group filter needs", async () => {
+    const { page } = await open("#/jobs?group=acme", async ({ scheduler, pass }) => {
+      const eu = { namespace: "eu" };
+      await scheduler.enqueue({ work: "tries", group: "acme" }, eu);
+      await scheduler.enqueue({ ...mail, id: "dep", group: "acme" }, eu);
+      await scheduler.enqueue({ ...mail, id: "next", after: ["dep"] }, eu);
+      await pass(0);
+      await pass(10);
+    });
+    await waitForText(page, "This filter covers only the namespace default.");
+    await page.getByLabel("Namespace").fill("eu");
+    await waitForText(page, /Try 2 of the step "send" failed: .*the mail server is down/);
+    await waitForText(page, "Blocks 1 Job: eu/next");
+  });
+
   it("a step shows its tries, and promises none after a cancellation", async () => {
     const { page, url, scheduler } = await open("#/jobs/default/t", async (past) => {
       await past.scheduler.enqueue({ work: "tries", id: "t" });
