@@ -23,7 +23,7 @@ async function schedulerTables() {
   onTestFinished(scheduler.close);
   const text = `select substr(name, 6) as name from sqlite_master
     where type in ('table', 'view') and name like 'mesh%'`;
-  const names = (await scheduler.connection.run(text, [])).map(({ name }) => name);
+  const names = (await scheduler.connection.exec(text, [])).map(({ name }) => name);
   expect(names).toContain("schedules");
   return `(${names.join("|")})`;
 }

@@ -159,7 +159,7 @@ async function checkLaws({ bench, host, policy }: World): Promise<void> {
     record,
     view: jobView(record),
   }));
-  const ledger = (await database.run(
+  const ledger = (await database.exec(
     `select outcome, first_at as "firstAt", count, job_id as "jobId", final_status as "finalStatus"
       from ${database.table("ledger")} where origin = 'schedule' order by first_at`,
     [],

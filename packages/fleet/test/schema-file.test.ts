@@ -12,7 +12,7 @@ it("schema.sql shows what the fleet's migrations add on SQLite", async () => {
   const scheduler = createControlPlane({ store: sqliteStore(":memory:") });
   await scheduler.open();
   onTestFinished(scheduler.close);
-  const read = () => sqliteDefinitions((text) => scheduler.connection.run(text, []));
+  const read = () => sqliteDefinitions((text) => scheduler.connection.exec(text, []));
   const before = await read();
   await migrate(scheduler.connection);
   await expectSchemaFile("../schema/sqlite/schema.sql", addedTo(before, await read()), {

@@ -44,19 +44,19 @@ export const sqlite: OpenDatabase = (program, timeline, now) => {
     connect: () => opened,
     track: (request) => request,
     async countWrites(ms) {
-      const { run } = store.database;
+      const { exec } = store.database;
       const tables = `select substr(name, 6) as name from sqlite_schema
         where type = 'table' and name like 'mesh%'`;
-      await run("create temp table written (name text)", []);
-      for (const { name } of await run(tables, [])) {
+      await exec("create temp table written (name text)", []);
+      for (const { name } of await exec(tables, [])) {
         for (const event of ["insert", "update"]) {
           const trigger = `create temp trigger count_${event}_${name} after ${event} on mesh_${name}
             begin insert into written values ('${name}'); end`;
-          await run(trigger, []);
+          await exec(trigger, []);
         }
       }
       await timeline.sleep(ms);
-      return byTable(await run("select name, count(*) as count from written group by name", []));
+      return byTable(await exec("select name, count(*) as count from written group by name", []));
     },
     close: () => store.close(),
   };

@@ -148,10 +148,10 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
     ),
     also: inScheduler("stores/sql/job-data", "edge === null", "!(await hasEdges())"),
   },
-  "every-member-polls": inScheduler("runtime/rotation", "if (hasTurn(slot())) polls", "polls"),
+  "every-member-polls": inScheduler("runtime/rotation", "if (isOnDuty(slot())) polls", "polls"),
   "every-member-claims": inScheduler(
     "worker/queues",
-    "isForAll || rotation.hasTurn(ticket)",
+    "isForAll || rotation.isOnDuty(ticket)",
     "true",
   ),
 };

@@ -546,13 +546,13 @@ function* waits(journal: Journal, judged: Tally): Iterable<string> {
       // The law `wake-ups` checks these.
       snoozed: (input as Input | undefined)?.waits !== undefined,
       // A run that waits for another of its schedule names no blocker.
-      ordered: isBlocked || (wait?.blockedBy === undefined && end?.jobs.some(isWaitingRun(id))),
+      ordered: isBlocked || (wait?.blockedBy === undefined && end?.jobs.some(isUnstartedRun(id))),
     };
     if (!isTrue[wait?.reason ?? ""]) yield `${id} is still ${status}: ${wait?.message}`;
   }
 }
 
-const isWaitingRun =
+const isUnstartedRun =
   (id: string) =>
   (job: NonNullable<Journal["end"]>["jobs"][number]): boolean =>
     job.id !== id && job.status === "pending" && job.wait?.reason !== "ordered";

@@ -21,7 +21,7 @@ export type {
   StoredRun,
 } from "./control-plane/schedules.ts";
 export type { Naming } from "./inspect/job-page.ts";
-export type { RunFacts, WorkState } from "./model/job-state.ts";
+export type { JobFacts, WorkState } from "./model/job-state.ts";
 export { factsOf, readJob } from "./model/job-state.ts";
 export type { JobKey, LedgerRecord, ScheduleRecord } from "./model/records.ts";
 export { keyText } from "./model/records.ts";
@@ -30,6 +30,6 @@ export type { WorkSpec } from "./model/spec.ts";
 export { randomId } from "./runtime/ids.ts";
 export type { Edited } from "./schedules/edit.ts";
 export { overrunOf } from "./schedules/overrun.ts";
-export type { Columns, Row, Run } from "./stores/database.ts";
+export type { Columns, Exec, Row } from "./stores/database.ts";
 export type { JobFilter } from "./stores/listing.ts";
 export type { Topic } from "./stores/notifications.ts";

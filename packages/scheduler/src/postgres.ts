@@ -3,7 +3,6 @@ import { typeError } from "./errors/errors.ts";
 import type { StoreWarning } from "./stores/notifications.ts";
 import { batchWrites } from "./stores/postgres/batch-writes.ts";
 import { callerEnqueue } from "./stores/postgres/caller-enqueue.ts";
-import { pooledCalls } from "./stores/postgres/calls.ts";
 import { withDatabaseClock } from "./stores/postgres/clock.ts";
 import { readStatuses } from "./stores/postgres/commit-watcher.ts";
 import { postgresDatabase } from "./stores/postgres/database.ts";
@@ -22,7 +21,13 @@ import { grantStatements, migrationStatement } from "./stores/postgres/migration
 import { checkRole, checkSchema } from "./stores/postgres/names.ts";
 import { operationCaller } from "./stores/postgres/operations.ts";
 import { adoptPool, type PostgresPool } from "./stores/postgres/pool.ts";
-import { type CallerRun, checkOpen, guardCall, within } from "./stores/postgres/transaction.ts";
+import { pooledSessions } from "./stores/postgres/pooled-sessions.ts";
+import {
+  type CallerExec,
+  checkOpen,
+  guardTransaction,
+  within,
+} from "./stores/postgres/transaction.ts";
 import { quoteName } from "./stores/sql/builder.ts";
 import { sqlStore } from "./stores/sql/store.ts";
 import type { CallerTransactions, Store } from "./stores/store.ts";
@@ -53,25 +58,25 @@ export function postgresStore(
   const schema = checkSchema(options.schema);
   adoptPool("pool", pool);
   adoptPool("listen", listen);
-  const { database, calls, clock, peers } = postgresDatabase(pool, schema, listen, mayMigrate);
-  const call = operationCaller(calls, schema);
+  const { database, sessions, clock, peers } = postgresDatabase(pool, schema, listen, mayMigrate);
+  const call = operationCaller(sessions, schema);
   const clocked = { ...database, now: now ?? database.now };
   const lockPrefix = `mesh:${schema}:`;
   const isClockReal = now === undefined;
-  const transactions: CallerTransactions<CallerRun> = {
+  const transactions: CallerTransactions<CallerExec> = {
     mode: "asynchronous",
-    bind: guardCall,
+    bind: guardTransaction,
     track: (transaction) => within(transaction),
-    statuses: (runs) =>
+    statuses: (execs) =>
       readStatuses(
-        database.run,
-        runs.map(({ call }) => call.xid),
+        database.exec,
+        execs.map(({ guard }) => guard.xid),
       ),
   };
   const store = sqlStore(clocked, {
     deleteExpired: postgresExpiry(database, isClockReal),
     exchange: postgresExchange(clocked, {
-      calls,
+      sessions,
       call,
       lockPrefix,
       isClockReal,
@@ -85,11 +90,11 @@ export function postgresStore(
     ...callerEnqueue(database),
     checkOpen: (transaction) => checkOpen(database.within(transaction)),
     checkHoldsLocks: checkOpen,
-    tryLock: async (run, work) =>
-      (await run(LOCK_QUEUE, [lockPrefix + work]))[0]?.is_locked === true,
-    lock: (run, works) =>
-      run(AWAIT_QUEUES, [JSON.stringify(works.map((work) => lockPrefix + work))]),
-    ...batchWrites(calls, call),
+    tryLock: async (exec, work) =>
+      (await exec(LOCK_QUEUE, [lockPrefix + work]))[0]?.is_locked === true,
+    lock: (exec, works) =>
+      exec(AWAIT_QUEUES, [JSON.stringify(works.map((work) => lockPrefix + work))]),
+    ...batchWrites(sessions, call),
   });
   return isClockReal ? withDatabaseClock(store, clock) : store;
 }
@@ -113,7 +118,7 @@ export async function migrate(
   }
   const schema = checkSchema(options.schema);
   adoptPool("pool", pool);
-  await migrateWithRetries(pooledCalls(pool, schema), schema, { warn: onWarning });
+  await migrateWithRetries(pooledSessions(pool, schema), schema, { warn: onWarning });
 }
 
 /** One idempotent SQL statement that creates or upgrades the schema, for psql or another tool. */

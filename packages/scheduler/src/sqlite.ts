@@ -62,7 +62,7 @@ export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
     exchange: sqliteExchange(database, lastLimits),
     insertNew: sqliteInsertNew(database),
     lastLimits,
-    transactions: { mode: "synchronous", bind: database.bindCall, ...commitMarks },
+    transactions: { mode: "synchronous", bind: database.bindTransaction, ...commitMarks },
     wakeGroups: sqliteGroupWaker(database),
     checkOpen: async (transaction) => checkInTransaction(unbound(transaction)),
     sendWithin: database.sendWithin,

@@ -26,7 +26,7 @@ function releases() {
   ];
   const setOf = (release: number) => ({
     schema,
-    stepsTable: "steps",
+    migrationsTable: "steps",
     lockKey: schema,
     migrations: migrations.slice(0, release),
     newer: { reason: "too new", help: "upgrade" },

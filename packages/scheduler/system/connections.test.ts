@@ -48,7 +48,7 @@ it.each(["directly", "through PgBouncer"])(
     const unlock = await lock("jobs");
     const calls = [
       store.keepJobs([], 1_000),
-      store.database.transact((run) => run(`select from ${schema}.jobs`, [])),
+      store.database.transact((exec) => exec(`select from ${schema}.jobs`, [])),
       ...[1, 2, 3, 4].map(() => store.nextWakeAt()),
       ...[1, 2].map(() => scheduler.enqueue({ work: "mail" })),
     ];
@@ -81,19 +81,19 @@ it.each([false, true])("settings apply to our statements only (pipeline: %s)", a
   const options = "-c default_transaction_isolation=serializable -c lock_timeout=77";
   const config = { max: 1, query_timeout: 3_000, statement_timeout: 500, options, pipeline };
   const pool = postgresFixture().newPool(config);
-  const { run, transact } = databaseOf(pool);
+  const { exec, transact } = databaseOf(pool);
   const settings = "select name, setting, pg_backend_pid() from pg_settings";
   const before = await pool.query(settings);
   const level = "select current_setting('transaction_isolation') as level";
-  expect(await run(level, [])).toEqual([{ level: "read committed" }]);
+  expect(await exec(level, [])).toEqual([{ level: "read committed" }]);
   expect(await transact((own) => own(level, []))).toEqual([{ level: "read committed" }]);
-  await expect(run("select pg_sleep(9)", [])).rejects.toThrow(/statement timeout/);
+  await expect(exec("select pg_sleep(9)", [])).rejects.toThrow(/statement timeout/);
   expect((await pool.query(settings)).rows).toEqual(before.rows);
 });
 
 it("a slow statement is ended by the server before the client gives up", async () => {
-  const { run } = databaseOf(postgresFixture().newPool({ query_timeout: 3_000 }));
-  await expect(run("select pg_sleep(9)", [])).rejects.toMatchObject({ cause: { code: "57014" } });
+  const { exec } = databaseOf(postgresFixture().newPool({ query_timeout: 3_000 }));
+  await expect(exec("select pg_sleep(9)", [])).rejects.toMatchObject({ cause: { code: "57014" } });
 });
 
 it("a statement and its timeouts take three ordinary queries", async () => {
@@ -101,7 +101,7 @@ it("a statement and its timeouts take three ordinary queries", async () => {
   const client = await pool.connect();
   const query = vi.spyOn(client, "query");
   client.release();
-  expect(await databaseOf(pool).run("select $1::bigint as n", [7])).toEqual([{ n: 7 }]);
+  expect(await databaseOf(pool).exec("select $1::bigint as n", [7])).toEqual([{ n: 7 }]);
   expect(query).toHaveBeenCalledTimes(3);
   expect(query.mock.calls[1]?.[0]).not.toHaveProperty("submit");
   // With a timeout, pg would keep the rows until a full garbage collection.
@@ -118,7 +118,7 @@ it("copies of the module share the prepared statements of a client", async () =>
     copy.postgresStore(pool) as SqlStore,
     postgresStore(pool),
   ]) {
-    expect(await database.run(text, [7])).toEqual([{ n: 7 }]);
+    expect(await database.exec(text, [7])).toEqual([{ n: 7 }]);
   }
   const prepared = await pool.query("select statement from pg_prepared_statements");
   expect(prepared.rows).toEqual([{ statement: text }]);
@@ -150,7 +150,7 @@ it.each([false, true])("a client without a response is closed (pipeline: %s)", a
   const socket = client.connection.stream.pause();
   onTestFinished(() => void socket.destroy());
   client.release();
-  await expect(databaseOf(pool).run("select", [])).rejects.toThrow(/no response/);
+  await expect(databaseOf(pool).exec("select", [])).rejects.toThrow(/no response/);
   expect(socket.destroyed).toBe(true);
 });
 
@@ -178,8 +178,8 @@ it.each([
   ["data_corrupted", "damaged"],
   ["division_by_zero", "22012"],
 ])("the condition %s has the code %s", async (condition, code) => {
-  const { run } = databaseOf(postgresFixture().newPool({ max: 2 }));
-  await expect(run(`do $$ begin raise ${condition}; end $$`, [])).rejects.toMatchObject({ code });
+  const { exec } = databaseOf(postgresFixture().newPool({ max: 2 }));
+  await expect(exec(`do $$ begin raise ${condition}; end $$`, [])).rejects.toMatchObject({ code });
 });
 
 it.each([
@@ -187,8 +187,8 @@ it.each([
   ["25P03", "idle_in_transaction_session_timeout"],
   ["25P04", "transaction_timeout"],
 ])("the help for the timeout %s names %s", async (sqlState, setting) => {
-  const { run } = databaseOf(postgresFixture().newPool());
-  await expect(run(`do $$ begin raise sqlstate '${sqlState}'; end $$`, [])).rejects.toMatchObject({
+  const { exec } = databaseOf(postgresFixture().newPool());
+  await expect(exec(`do $$ begin raise sqlstate '${sqlState}'; end $$`, [])).rejects.toMatchObject({
     code: "unreachable",
     help: expect.stringContaining(` ${setting}`),
   });
@@ -197,15 +197,15 @@ it.each([
 it("a wrapper whose connect() only returns a promise works, and gets its client back", async () => {
   const pool = postgresFixture().newPool({ query_timeout: 1_000 });
   const wrapper = Object.assign(Object.create(pool), { connect: () => pool.connect() });
-  expect(await databaseOf(wrapper).run("select 1 as n", [])).toEqual([{ n: 1 }]);
+  expect(await databaseOf(wrapper).exec("select 1 as n", [])).toEqual([{ n: 1 }]);
   expect(pool.idleCount).toBe(1);
 });
 
 it("a refused login is named", async () => {
   const url = new URL(serverUrl);
   url.username = "no_such_role";
-  const { run } = databaseOf(postgresFixture().newPool({ connectionString: url.href }));
-  await expect(run("select 1", [])).rejects.toMatchObject({ code: "authentication" });
+  const { exec } = databaseOf(postgresFixture().newPool({ connectionString: url.href }));
+  await expect(exec("select 1", [])).rejects.toMatchObject({ code: "authentication" });
 });
 
 it("copies of the module and different schemas share one listen connection", async () => {
@@ -262,12 +262,12 @@ it("a listen pool that leads to another database causes a warning", async () => 
 });
 
 it("fake timers neither block a call nor make it time out", async () => {
-  const { run } = databaseOf(postgresFixture().newPool({ max: 2 }));
-  await run("select 1", []);
+  const { exec } = databaseOf(postgresFixture().newPool({ max: 2 }));
+  await exec("select 1", []);
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const text = "select 1 as n from pg_sleep(0.1)";
-  const [first, second] = [run(text, []), run(text, [])];
+  const [first, second] = [exec(text, []), exec(text, [])];
   await vi.advanceTimersByTimeAsync(60_000);
   expect([await first, await second]).toEqual([[{ n: 1 }], [{ n: 1 }]]);
 });
@@ -280,14 +280,14 @@ it.each(["before", "after"])(
     await store.open();
     onTestFinished(() => store.close());
     let calls = 0;
-    const rows = await store.database.transact(async (run) => {
+    const rows = await store.database.transact(async (exec) => {
       if (++calls === 1) {
-        const sent = run("set local idle_in_transaction_session_timeout = 20", []);
+        const sent = exec("set local idle_in_transaction_session_timeout = 20", []);
         await (when === "after" ? sent : new Promise(setImmediate));
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_000);
         await sent;
       }
-      return run("select 1 as one", []);
+      return exec("select 1 as one", []);
     });
     expect({ calls, rows }).toEqual({ calls: 2, rows: [{ one: 1 }] });
   },

@@ -176,11 +176,11 @@ it.each(["before", "after"])(
     let failures = 0;
     const attempt = () => [1, 2].map(() => pool.connect().catch(() => failures++));
     if (when === "before") attempt();
-    const { run } = postgresStore(pool).database as Database;
+    const { exec } = postgresStore(pool).database as Database;
     if (when === "after") attempt();
     // Only the first call of each round waits in the pool, and the others wait for it.
     for (let round = 0; round < 3; round++) {
-      const errors = await Promise.all([1, 2, 3].map(() => run("select", []).catch((e) => e)));
+      const errors = await Promise.all([1, 2, 3].map(() => exec("select", []).catch((e) => e)));
       for (const { code, help } of errors) {
         expect(help).toContain("connectionTimeoutMillis");
         if (when === "after") expect(code).toBe("unreachable");
@@ -192,9 +192,9 @@ it.each(["before", "after"])(
 
 it("calls that compete for one idle client leave no silent attempt in the pool", async () => {
   const { pool, proxy } = await setUp({});
-  const { run } = postgresStore(pool).database as Database;
-  await run("select", []);
+  const { exec } = postgresStore(pool).database as Database;
+  await exec("select", []);
   proxy.silenceNew();
-  await Promise.allSettled([1, 2, 3].map(() => run("select pg_sleep(0.1)", [])));
+  await Promise.allSettled([1, 2, 3].map(() => exec("select pg_sleep(0.1)", [])));
   await waitUntil(() => pool.totalCount === pool.idleCount, "the end of the attempts");
 });

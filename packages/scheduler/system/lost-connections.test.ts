@@ -2,7 +2,7 @@ import pg from "pg";
 import { describe, expect, it } from "vitest";
 import { defineWork, isStoreError } from "../src/index.ts";
 import { migrate } from "../src/postgres.ts";
-import { pooledCalls } from "../src/stores/postgres/calls.ts";
+import { pooledSessions } from "../src/stores/postgres/pooled-sessions.ts";
 import { postgresStore } from "../test/support/internal-stores.ts";
 import { started } from "../test/support/started.ts";
 import { waitUntil } from "../test/support/time.ts";
@@ -13,7 +13,7 @@ const HANG_UP: WireError = ["FATAL", "XX000", "the pooler has lost its database"
 /** How newer versions of PgBouncer repeat the reason for which they could not log in. */
 const CACHED = "server login has been failing, cached error: ";
 
-const select = (pool: pg.Pool) => pooledCalls(pool, "mesh").run("select 1", []);
+const select = (pool: pg.Pool) => pooledSessions(pool, "mesh").exec("select 1", []);
 
 async function setUp() {
   const proxy = await startHostedProxy();
@@ -87,15 +87,15 @@ describe("a connection attempt that fails", () => {
   });
 });
 
-describe.each(["run", "runBare", "transact"] as const)("a statement of %s", (method) => {
+describe.each(["exec", "execBare", "transact"] as const)("a statement of %s", (method) => {
   async function failWith(fault: Fault) {
     const { proxy, pool } = await setUp();
     let sent = 0;
     proxy.intercept((text) => (text === "select 1" && ++sent ? fault : undefined));
-    const error: unknown = await pooledCalls(pool, "mesh")
+    const error: unknown = await pooledSessions(pool, "mesh")
       .withSession((session) =>
         method === "transact"
-          ? session.transact((run) => run("select 1", []))
+          ? session.transact((exec) => exec("select 1", []))
           : session[method]("select 1", []),
       )
       .catch((thrown) => thrown);

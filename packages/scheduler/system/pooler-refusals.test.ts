@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { pooledCalls } from "../src/stores/postgres/calls.ts";
+import { pooledSessions } from "../src/stores/postgres/pooled-sessions.ts";
 import { freshDatabase } from "./fresh-database.ts";
 import { freePort, startPgBouncer } from "./pgbouncer.ts";
 import { postgresFixture, serverUrl } from "./postgres-fixture.ts";
@@ -19,8 +19,8 @@ function setUp() {
     newPool,
     /** The code with which a call on this URL fails. */
     codeOn: (connectionString: string): Promise<unknown> =>
-      pooledCalls(newPool({ connectionString }), schema)
-        .run("select 1", [])
+      pooledSessions(newPool({ connectionString }), schema)
+        .exec("select 1", [])
         .catch(({ code }) => code),
     async newRole(options: string): Promise<string> {
       await admin.query(`create role ${schema} ${options}`);

@@ -4,7 +4,7 @@ import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type JobHandlers, type SchedulerEvent } from "../src/index.ts";
 import { migrate } from "../src/postgres.ts";
-import type { Run } from "../src/stores/database.ts";
+import type { Exec } from "../src/stores/database.ts";
 import { lockError } from "../src/stores/postgres/errors.ts";
 import { listenerOf } from "../src/stores/postgres/listener.ts";
 import { connect, release } from "../src/stores/postgres/pool.ts";
@@ -309,8 +309,8 @@ it("a lock of a statement that commits in a loop is not part of an outage", asyn
   await runUntilCommitWaits(
     `perform pg_sleep(4); commit; insert into ${schema}.key_locks values (1); commit`,
   );
-  const run: Run = async (text, values) => (await admin.query(text, [...values])).rows;
-  expect(await lockError(run, { schema, retryMs: 8_000 }, undefined)).toMatchObject({
+  const exec: Exec = async (text, values) => (await admin.query(text, [...values])).rows;
+  expect(await lockError(exec, { schema, retryMs: 8_000 }, undefined)).toMatchObject({
     code: "locked",
     reason: expect.stringContaining("on key_locks"),
   });

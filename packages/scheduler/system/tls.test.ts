@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { pooledCalls } from "../src/stores/postgres/calls.ts";
+import { pooledSessions } from "../src/stores/postgres/pooled-sessions.ts";
 import { freePort } from "./pgbouncer.ts";
 import { postgresFixture, serverUrl } from "./postgres-fixture.ts";
 import { programsFolder } from "./replicated-cluster.ts";
@@ -58,7 +58,7 @@ function select(login: string, query: string) {
 }
 
 const selectAt = (connectionString: string) =>
-  pooledCalls(postgresFixture().newPool({ connectionString }), "mesh").run("select 1 as n", []);
+  pooledSessions(postgresFixture().newPool({ connectionString }), "mesh").exec("select 1 as n", []);
 
 const VERIFIED = "sslmode=verify-full&sslrootcert=CA";
 

@@ -7,7 +7,7 @@ it("schema.sql shows what the migrations create on SQLite", async () => {
   const scheduler = createControlPlane({ store: sqliteStore(":memory:") });
   await scheduler.open();
   onTestFinished(scheduler.close);
-  const definitions = await sqliteDefinitions((text) => scheduler.connection.run(text, []));
+  const definitions = await sqliteDefinitions((text) => scheduler.connection.exec(text, []));
   await expectSchemaFile("../schema/sqlite/schema.sql", definitions, {
     about: ["The scheduler's tables on SQLite, after all migrations."],
     command: "npm run schema -w @mesh/scheduler",

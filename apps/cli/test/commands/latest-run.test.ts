@@ -43,7 +43,7 @@ const jobIds = async ({ mesh }: Scene): Promise<readonly string[]> =>
 async function outputs({ database }: Scene): Promise<readonly unknown[]> {
   const text = `select distinct of_run from ${database.table("output")}
     where text <> '' order by of_run`;
-  return (await database.run(text, [])).map((row) => row.of_run);
+  return (await database.exec(text, [])).map((row) => row.of_run);
 }
 
 it("a failed run stays a problem, and every view shows it, however old it is", async () => {
@@ -162,10 +162,10 @@ it("more kept output than one page does not stop the removal of the rest", async
   const { database } = scene;
   const insert = `insert into ${database.table("output_sizes")} (of_run, at, size) values ($1, $2, 1)`;
   // Each attempt of the latest run is kept.
-  for (let i = 2; i < 600; i += 1) await database.run(insert, [`shop.${RUN}-${i}`, NOON]);
-  await database.run(insert, ["shop.gone-1", NOON + DAY]);
+  for (let i = 2; i < 600; i += 1) await database.exec(insert, [`shop.${RUN}-${i}`, NOON]);
+  await database.exec(insert, ["shop.gone-1", NOON + DAY]);
   await age(scene, 9);
-  const left = await database.run(`select of_run from ${database.table("output_sizes")}`, []);
+  const left = await database.exec(`select of_run from ${database.table("output_sizes")}`, []);
   expect(left).toHaveLength(599);
 });
 

@@ -241,7 +241,7 @@ it.each([0, 1])(
     await scene.wait(1);
     await report(scene, { status: "stopped", exitCode: 0 });
     const { database } = scene;
-    await database.run(`delete from ${database.table("ledger")}`, []);
+    await database.exec(`delete from ${database.table("ledger")}`, []);
     expect(await scene.mesh.jobs("shop")).toEqual([]);
     await scene.restart();
     expect(await scene.get("/metrics")).toContain(`${series} ${(NOON + 2 * MINUTE) / 1000}\n`);

@@ -18,7 +18,7 @@ export async function declaredContainers(
     where node = $1)`;
   const text = `select name, manifest from ${database.table("modules")}
     ${node === undefined ? "" : assigned} order by name`;
-  const rows = await database.run(text, node === undefined ? [] : [node]);
+  const rows = await database.exec(text, node === undefined ? [] : [node]);
   return rows.flatMap(({ name, manifest }) => {
     const { resources = [] } = readStored<Partial<ModuleManifest>>(manifest as string, {});
     return resources.flatMap((resource) =>

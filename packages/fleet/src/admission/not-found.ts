@@ -1,5 +1,5 @@
 import { foldWord, nearestName } from "@mesh/input";
-import type { NameSearch, Run } from "@mesh/scheduler/control-plane";
+import type { Exec, NameSearch } from "@mesh/scheduler/control-plane";
 import { type Refusal, refusal } from "../errors/api-error.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { refusalForStep } from "./declared-containers.ts";
@@ -18,7 +18,7 @@ interface Where {
   /** Only for namespaced kinds. */
   readonly namespace?: string | undefined;
   /** Needed within a transaction; only for kinds in the fleet's own tables. */
-  readonly run?: Run | undefined;
+  readonly exec?: Exec | undefined;
 }
 
 /** A 404 response for a name, whose help suggests a similar name or another namespace. */
@@ -50,10 +50,10 @@ export async function nearName(
   fleet: Fleet,
   kind: Kind,
   name: string,
-  { namespace = "", run }: Where = {},
+  { namespace = "", exec }: Where = {},
 ): Promise<string | undefined> {
   const search = (match: NameSearch["match"], text: string) =>
-    searchNames(fleet, kind, { namespace, match, name: text, limit: SEARCH_LIMIT }, run);
+    searchNames(fleet, kind, { namespace, match, name: text, limit: SEARCH_LIMIT }, exec);
   const part = foldWord(name).replace(/[^a-z0-9]/g, "");
   const found = [
     ...(await search("from", name.slice(0, 2))),
@@ -76,7 +76,7 @@ async function searchNames(
   { scheduler, database }: Fleet,
   kind: Kind,
   search: NameSearch,
-  run: Run = database.run,
+  exec: Exec = database.exec,
 ): Promise<readonly string[]> {
   const { namespace, match, name, limit } = search;
   if (kind === "Job") return match === "like" ? [] : scheduler.jobs.searchIds({ ...search, match });
@@ -85,7 +85,7 @@ async function searchNames(
   const text = `select distinct name from ${namesOf(database, kind)}
     where ${CONDITIONS[match]} ${isNamespaced ? "and namespace = $2" : ""}
     order by name ${match === "before" ? "desc" : "asc"} limit ${limit}`;
-  const rows = await run(text, isNamespaced ? [name, namespace] : [name]);
+  const rows = await exec(text, isNamespaced ? [name, namespace] : [name]);
   return rows.map((row) => row.name as string);
 }
 
@@ -100,7 +100,7 @@ async function otherNamespace(
   { scheduler, database }: Fleet,
   kind: Kind,
   name: string,
-  { namespace, run = database.run }: Where,
+  { namespace, exec = database.exec }: Where,
 ): Promise<string | undefined> {
   if (namespace === undefined) return undefined;
   const selectOthers = `select name from ${database.table("namespaces")}
@@ -108,10 +108,10 @@ async function otherNamespace(
   if (kind !== "Job" && kind !== "CronJob") {
     const text = `select min(namespace) as namespace from ${namesOf(database, kind)}
       where namespace in (${selectOthers}) and name = $2`;
-    const [row] = await run(text, [namespace, name]);
+    const [row] = await exec(text, [namespace, name]);
     return (row?.namespace as string | null) ?? undefined;
   }
-  const others = (await run(selectOthers, [namespace])).map((row) => row.name as string);
+  const others = (await exec(selectOthers, [namespace])).map((row) => row.name as string);
   if (kind === "CronJob")
     return (await scheduler.schedules.namespacesWith(name, others)).toSorted()[0];
   const jobs = await scheduler.jobs.load(others.map((other) => ({ namespace: other, id: name })));

@@ -41,7 +41,7 @@ export async function containerStrips(
 async function declaredSchedules(fleet: Fleet): Promise<readonly Omit<ContainerStrip, "marks">[]> {
   const { database } = fleet;
   const nodes = new Map((await listNodes(fleet)).map((node) => [node.name, node]));
-  const rows = await database.run(`select node, module from ${database.table("assignments")}`, []);
+  const rows = await database.exec(`select node, module from ${database.table("assignments")}`, []);
   return rows.flatMap((row) => {
     const { node, module } = row as Omit<Place, "container">;
     const record = nodes.get(node);
@@ -76,7 +76,7 @@ async function marksWithin(
       case when outcome = 'missed' then at else at / cast($3 as bigint) end
     order by max(at) desc limit ${MAX_MARKS}`;
   const stepMs = Math.max(1, Math.ceil((to - from) / STEPS));
-  const rows = (await database.run(text, [from, to, stepMs])) as unknown as readonly MarkRow[];
+  const rows = (await database.exec(text, [from, to, stepMs])) as unknown as readonly MarkRow[];
   return rows.flatMap(({ record: stored, firstAt, lastAt, count, ...place }) => {
     const record = readStored<RunRecord | undefined>(stored, undefined);
     if (record === undefined) return [];

@@ -152,7 +152,7 @@ async function containerRows(
     where ${conditions.join(" and ")}
     order by c.at desc, c.node desc, c.module desc, c.container desc, c.key desc
     limit ${bind(limit)}`;
-  const rows = await database.run(text, values);
+  const rows = await database.exec(text, values);
   return rows.map((row) => {
     const { record, ...rest } = fromRow<ContainerRunRow>(CONTAINER_RUN, row);
     const { node, module: of, container, key, at } = rest;

@@ -50,7 +50,7 @@ async function makeCopy(database: Database) {
   const text = `select file, (page_count - freelist_count) * page_size as bytes
     from pragma_database_list, pragma_page_count, pragma_freelist_count, pragma_page_size
     where seq = 0`;
-  const [row] = await database.run(text, []);
+  const [row] = await database.exec(text, []);
   const { file, bytes } = row as { file: string; bytes: number };
   const copy = copyOf(file);
   removeCopy(file);

@@ -1,4 +1,4 @@
-import type { MigrationContext, Run } from "@mesh/scheduler/control-plane";
+import type { Exec, MigrationContext } from "@mesh/scheduler/control-plane";
 import { refusal } from "../errors/api-error.ts";
 
 /**
@@ -19,9 +19,9 @@ export interface Dialect {
   /** Returns an expression for the `failureReason` of the last task in that history. */
   lastFailureReason(job: string): string;
   /** Blocks other transactions that insert into the table until this one ends. */
-  serializeInserts(run: Run, table: string): Promise<void>;
+  serializeInserts(exec: Exec, table: string): Promise<void>;
   /** Returns whether the database was converted from release 938587e. */
-  isUpgraded(run: Run): Promise<boolean>;
+  isUpgraded(exec: Exec): Promise<boolean>;
   /** Throws an API error unless the server itself can back up this database. */
   requireBackupSupport(): void;
 }
@@ -57,8 +57,8 @@ const POSTGRES: Dialect = {
   completedAt: (job) => `substring(${job}.history from '"completedAt":([0-9]+)')::bigint`,
   lastFailureReason: (job) =>
     `substring(${job}.history from '"failureReason":"([A-Za-z]+)"(?!.*"jobId":)')`,
-  async serializeInserts(run, table) {
-    await run("select pg_advisory_xact_lock(hashtext($1))", [table]);
+  async serializeInserts(exec, table) {
+    await exec("select pg_advisory_xact_lock(hashtext($1))", [table]);
   },
   // That release ran on SQLite only.
   isUpgraded: async () => false,
@@ -79,8 +79,8 @@ const SQLITE: Dialect = {
   lastFailureReason: (job) => historyField(job, "$.tasks[#-1].failureReason"),
   // There is only one writer at a time.
   serializeInserts: async () => undefined,
-  async isUpgraded(run) {
-    const tables = await run("select 1 from sqlite_master where name = 'mesh_format1_jobs'", []);
+  async isUpgraded(exec) {
+    const tables = await exec("select 1 from sqlite_master where name = 'mesh_format1_jobs'", []);
     return tables.length > 0;
   },
   requireBackupSupport: () => undefined,

@@ -9,13 +9,13 @@ export const isFormat1Id = (id: string): boolean =>
   /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/.test(id);
 
 export function isUpgraded(database: Database): Promise<boolean> {
-  return dialectOf(database).isUpgraded(database.run);
+  return dialectOf(database).isUpgraded(database.exec);
 }
 
 /** The key under which the upgrade stored the Job with this UUID. */
 export async function format1KeyOf(database: Database, id: string): Promise<JobKey | undefined> {
   if (!(await isUpgraded(database))) return undefined;
   const text = "select namespace, stored_id as id from mesh_format1_jobs where id = $1";
-  const [row] = await database.run(text, [id]);
+  const [row] = await database.exec(text, [id]);
   return row as JobKey | undefined;
 }

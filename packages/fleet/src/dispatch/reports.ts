@@ -185,7 +185,7 @@ async function acceptContainerReports(
       outcome: record.outcome,
       record: JSON.stringify(record),
     };
-    const changed = await database.run(text, [{ columns: CONTAINER_RUN, items: [row] }]);
+    const changed = await database.exec(text, [{ columns: CONTAINER_RUN, items: [row] }]);
     if (changed.length === 0) continue;
     const isStep = report.kind === "runOnce";
     const predicate = isStep ? stepText(report.record) : runText(report.record);

@@ -37,7 +37,7 @@ export function createFeed(
   now: () => number,
   onError: (error: unknown) => void,
 ): Feed {
-  const { run, transact, table } = database;
+  const { exec, transact, table } = database;
   const events = table("events");
   const sql = {
     insert: insertRows(database, events, EVENT),
@@ -84,10 +84,10 @@ export function createFeed(
       clearTimeout(timer);
     },
     async read({ after, limit }) {
-      return (await run(sql.read, [after, limit])).map(viewOf);
+      return (await exec(sql.read, [after, limit])).map(viewOf);
     },
     async prune() {
-      return (await run(sql.prune, [])).length === PRUNED;
+      return (await exec(sql.prune, [])).length === PRUNED;
     },
   };
 }

@@ -15,6 +15,6 @@ export async function runFailureReason(
   if (job !== undefined) return failureReasonOf(jobView(job).state);
   const text = `select reason from ${database.table("failure_reasons")}
     where schedule_uid = $1 and job_id = $2`;
-  const [row] = await database.run(text, [scheduleUid, jobId]);
+  const [row] = await database.exec(text, [scheduleUid, jobId]);
   return row?.reason as FailureReason | undefined;
 }

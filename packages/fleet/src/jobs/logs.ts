@@ -1,5 +1,5 @@
 import type { OutputPiece, OutputRequest, ReportsRequest } from "@mesh/protocol";
-import { type Columns, keyText, type Row, type Run } from "@mesh/scheduler/control-plane";
+import { type Columns, type Exec, keyText, type Row } from "@mesh/scheduler/control-plane";
 import { keyNumber, type Page, type PageQuery, pager } from "../db/paging.ts";
 import { fromRow, insertRows, selectList, unqualified } from "../db/rows.ts";
 import { OUTPUT, OUTPUT_SIZE } from "../db/tables.ts";
@@ -41,9 +41,9 @@ export async function storeOutput(
   const beginnings = items.filter(({ of, number }) => number === 0 && kindOf(of) === "container");
   const replaceTail = `update set at = excluded.at, text = excluded.text, cut = excluded.cut,
     is_tail = false where ${unqualified(pieces)}.is_tail`;
-  await database.transact(async (run) => {
-    for (const piece of beginnings) await dropEarlierOutput(fleet, run, piece);
-    const fresh = await run(
+  await database.transact(async (exec) => {
+    for (const piece of beginnings) await dropEarlierOutput(fleet, exec, piece);
+    const fresh = await exec(
       `${insertRows(database, pieces, NEW_OUTPUT)} on conflict (of_run, number)
       do ${isTail ? "nothing" : replaceTail} returning of_run as "of", number`,
       [{ columns: NEW_OUTPUT, items }],
@@ -57,17 +57,17 @@ export async function storeOutput(
     if (added.size === 0) return;
     const grown = [...added].map(([of, size]) => ({ of, size, at: scheduler.now() }));
     const name = unqualified(sizes);
-    await run(
+    await exec(
       `${insertRows(database, sizes, OUTPUT_SIZE)} on conflict (of_run)
         do update set at = excluded.at, size = ${name}.size + excluded.size`,
       [{ columns: OUTPUT_SIZE, items: grown }],
     );
-    const large = await run(
+    const large = await exec(
       `select s.of_run as "of" from ${database.rows(RUN)} i join ${sizes} s on s.of_run = i."of"
         where s.size > ${limitsOf(fleet).ofRun}`,
       [{ columns: RUN, items: grown }],
     );
-    for (const { of } of large) await cutMiddle(fleet, run, of as string);
+    for (const { of } of large) await cutMiddle(fleet, exec, of as string);
   });
   await database.notify("output");
 }
@@ -101,7 +101,7 @@ export async function storeReportedOutput(
   // One row at a time, because a batch could deadlock with the node's upload of those chunks.
   for (const { of, number } of pendingOutput.filter((one) => kindOf(one.of) !== undefined)) {
     const tail = tails.find((one) => one.of === of)?.text.slice(-TAIL_CHARACTERS) || null;
-    await database.run(text, [of, scheduler.now(), tail?.length ?? 0, number, tail, reportedAt]);
+    await database.exec(text, [of, scheduler.now(), tail?.length ?? 0, number, tail, reportedAt]);
   }
 }
 
@@ -114,16 +114,16 @@ const withoutNul = (text: string): string => text.replaceAll("\0", "\ufffd");
  */
 async function dropEarlierOutput(
   { database }: Fleet,
-  run: Run,
+  exec: Exec,
   { of, at }: OutputRequest["pieces"][number],
 ): Promise<void> {
   const [pieces, sizes] = [database.table("output"), database.table("output_sizes")];
   const earlier = `select at from ${pieces} where of_run = $1 and number = 0 and at < $2`;
-  if ((await run(earlier, [of, at])).length === 0) return;
-  await run(`delete from ${pieces} where of_run = $1`, [of]);
+  if ((await exec(earlier, [of, at])).length === 0) return;
+  await exec(`delete from ${pieces} where of_run = $1`, [of]);
   // The repeated run's result can arrive before this chunk, and its announcement must stay.
-  await run(`delete from ${sizes} where of_run = $1 and coalesce(reported_at, 0) < $2`, [of, at]);
-  await run(`update ${sizes} set size = 0 where of_run = $1`, [of]);
+  await exec(`delete from ${sizes} where of_run = $1 and coalesce(reported_at, 0) < $2`, [of, at]);
+  await exec(`update ${sizes} set size = 0 where of_run = $1`, [of]);
 }
 
 /** Which runs are the node's own, and whether each is a task or a module's container. */
@@ -146,11 +146,11 @@ async function ownRuns(
 /**
  * Deletes the middle of a run's output, keeping a quarter of the limit before it and half after.
  */
-async function cutMiddle(fleet: Fleet, run: Run, of: string): Promise<void> {
+async function cutMiddle(fleet: Fleet, exec: Exec, of: string): Promise<void> {
   const { database } = fleet;
   const { ofRun: most } = limitsOf(fleet);
   const pieces = database.table("output");
-  const rows = await readSizes(fleet, run, of);
+  const rows = await readSizes(fleet, exec, of);
   const sizeOf = ({ length }: { length: number }): number => length + PIECE;
   let size = rows.reduce((sum, row) => sum + sizeOf(row), 0);
   // After the first cut the beginning ends where numbers are missing.
@@ -170,23 +170,30 @@ async function cutMiddle(fleet: Fleet, run: Run, of: string): Promise<void> {
     cut += row.length + Number(row.cut ?? 0);
   }
   const [first, next] = [rows[from]?.number, rows[to]?.number];
-  await run(`delete from ${pieces} where of_run = $1 and number >= $2 and number < $3`, [
+  await exec(`delete from ${pieces} where of_run = $1 and number >= $2 and number < $3`, [
     of,
     first,
     next,
   ]);
   const markCut = `update ${pieces} set cut = $3 where of_run = $1 and number = $2`;
   const all = Math.min(cut + Number(rows[to]?.cut ?? 0), Number.MAX_SAFE_INTEGER);
-  await run(markCut, [of, next, all]);
-  await run(`update ${database.table("output_sizes")} set size = $2 where of_run = $1`, [of, size]);
+  await exec(markCut, [of, next, all]);
+  await exec(`update ${database.table("output_sizes")} set size = $2 where of_run = $1`, [
+    of,
+    size,
+  ]);
 }
 
 type ChunkSize = { readonly number: number; readonly length: number; readonly cut: number | null };
 
-async function readSizes({ database }: Fleet, run: Run, of: string): Promise<readonly ChunkSize[]> {
+async function readSizes(
+  { database }: Fleet,
+  exec: Exec,
+  of: string,
+): Promise<readonly ChunkSize[]> {
   const text = `select number, length(text) as length, cut from ${database.table("output")}
     where of_run = $1 order by number`;
-  return (await run(text, [of])) as ChunkSize[];
+  return (await exec(text, [of])) as ChunkSize[];
 }
 
 const pieceOf = (row: Row): OutputPiece => {
@@ -211,7 +218,7 @@ async function readOutput(
     topic: "output",
     seconds: options.waitSeconds,
     async read() {
-      const rows = await database.run(text, [of, options.from, options.limit]);
+      const rows = await database.exec(text, [of, options.from, options.limit]);
       return rows.length === 0 ? undefined : rows.map(pieceOf);
     },
     signal: options.signal,
@@ -225,7 +232,7 @@ async function readOutput(
  * output before a node has reported the run, and after its Job is removed.
  */
 async function requireOwner(database: Fleet["database"], run: string): Promise<void> {
-  const owners = await database.run(
+  const owners = await database.exec(
     `select name from ${database.table("namespaces")} where name = $1
       union all select name from ${database.table("nodes")} where name = $1
       union all select node from ${database.table("container_runs")} where node = $1 limit 1`,
@@ -271,12 +278,12 @@ export async function readShownOutput(
 ): Promise<readonly OutputPiece[]> {
   const { database } = fleet;
   const { lastNumber, tail } = await readAnnouncement(fleet, run);
-  const sizes = await readSizes(fleet, database.run, run);
+  const sizes = await readSizes(fleet, database.exec, run);
   if (sizes.length === 0) await requireOwner(database, run);
   const middle = middleOf(sizes, { chunks: limit, characters: maxCharacters });
   const [from, to] = [middle[0]?.number ?? -1, middle.at(-1)?.number ?? -1];
   const number = (sizes.at(-1)?.number ?? -1) + 1;
-  const rows = await database.run(
+  const rows = await database.exec(
     `select ${selectList(OUTPUT)} from ${database.table("output")}
       where of_run = $1 and number not between $2 and $3 and number <= $4 order by number`,
     [run, from, to, number - 1],
@@ -314,7 +321,7 @@ async function readAnnouncement(
   run: string,
 ): Promise<{ readonly lastNumber: number; readonly tail: string }> {
   const text = `select last_number, tail from ${database.table("output_sizes")} where of_run = $1`;
-  const [row] = await database.run(text, [run]);
+  const [row] = await database.exec(text, [run]);
   return { lastNumber: Number(row?.last_number ?? -1), tail: String(row?.tail ?? "") };
 }
 
@@ -332,7 +339,7 @@ export async function outputTails(
     where s.tail is not null or o.text is not null
     order by o.number`;
   const items = runs.map((of) => ({ of }));
-  const rows = items.length === 0 ? [] : await database.run(text, [{ columns: RUN, items }]);
+  const rows = items.length === 0 ? [] : await database.exec(text, [{ columns: RUN, items }]);
   const tails = new Map<string, string>();
   for (const row of rows) {
     const { of, text: part, tail } = row as { of: string; text: string; tail: string | null };

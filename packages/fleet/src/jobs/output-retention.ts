@@ -32,20 +32,20 @@ export async function pruneOutput(fleet: Fleet): Promise<boolean> {
   const [pieces, sizes] = [database.table("output"), database.table("output_sizes")];
   const among = `where of_run in (select i."of" from ${database.rows(RUN)} i)`;
   const ofJobs = await withStoredJob(fleet, items);
-  await database.transact(async (run) => {
-    const placeholders = await run(
+  await database.transact(async (exec) => {
+    const placeholders = await exec(
       `select of_run as "of", max(number) as number, max(at) as at, '' as text,
           cast(sum(length(text) + coalesce(cut, 0)) as bigint) as cut
         from ${pieces} ${among} group by of_run`,
       [{ columns: RUN, items: ofJobs }],
     );
     for (const table of [pieces, sizes]) {
-      await run(`delete from ${table} ${among}`, [{ columns: RUN, items }]);
+      await exec(`delete from ${table} ${among}`, [{ columns: RUN, items }]);
     }
     if (placeholders.length === 0) return;
     const empty = placeholders.map(({ of }) => ({ of, size: 0, at: fleet.scheduler.now() }));
     const insert = (table: string, columns: Columns, rows: readonly Row[]) =>
-      run(`${insertRows(database, table, columns)} on conflict do nothing`, [
+      exec(`${insertRows(database, table, columns)} on conflict do nothing`, [
         { columns, items: rows },
       ]);
     await insert(pieces, OUTPUT, placeholders);
@@ -68,7 +68,7 @@ async function findExcess(fleet: Fleet): Promise<readonly Output[]> {
   const { database, scheduler, settings } = fleet;
   const { days, ofAll } = settings.output ?? OUTPUT_LIMITS;
   const sizes = database.table("output_sizes");
-  const [total] = await database.run(`select coalesce(sum(size), 0) as size from ${sizes}`, []);
+  const [total] = await database.exec(`select coalesce(sum(size), 0) as size from ${sizes}`, []);
   let left = Number(total?.size);
   const excess: Output[] = [];
   const spared: Output[] = [];
@@ -82,7 +82,7 @@ async function findExcess(fleet: Fleet): Promise<readonly Output[]> {
     where (at, of_run) > ($1, $2) order by at, of_run limit ${RUNS}`;
   let after: Output | undefined = { at: Number.MIN_SAFE_INTEGER, of: "", size: 0 };
   while (after !== undefined) {
-    const page = (await database.run(nextPage, [after.at, after.of])) as readonly Output[];
+    const page = (await database.exec(nextPage, [after.at, after.of])) as readonly Output[];
     const kept = await keptRuns(fleet, page.filter(isDue));
     for (const output of page) {
       if (!isDue(output) || excess.length === RUNS) return excess;

@@ -120,7 +120,7 @@ async function takeOver(
   node: NodeRecord,
   { agentId }: RegisterRequest,
 ): Promise<boolean> {
-  const changed = await database.run(
+  const changed = await database.exec(
     `update ${database.table("nodes")}
       set agent_id = $4, seen_at = $5, second_agent = null
       where name = $1 and seen_at = $2 and coalesce(agent_id, '') = $3 returning name`,

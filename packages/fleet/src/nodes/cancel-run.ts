@@ -37,7 +37,7 @@ export async function cancelRun(
     const message = `${selector.container ? path : module} has ${runs.length} active runs: ${ids}`;
     throw refusal(409, "run.ambiguous", message, "choose one by its id, or with --node");
   }
-  const marked = await database.run(
+  const marked = await database.exec(
     `update ${database.table("container_runs")} set cancel_requested_at = $5
       where node = $1 and module = $2 and container = $3 and key = $4
         and not is_ended and cancel_requested_at is null
@@ -61,7 +61,7 @@ export async function cancelledRuns(
 ): Promise<string[] | undefined> {
   const text = `select key from ${database.table("container_runs")}
     where node = $1 and not is_ended and cancel_requested_at is not null`;
-  const ids = (await database.run(text, [node])).map(({ key }) => String(key).replace("run:", ""));
+  const ids = (await database.exec(text, [node])).map(({ key }) => String(key).replace("run:", ""));
   return ids.length === 0 ? undefined : ids;
 }
 
@@ -72,7 +72,7 @@ async function activeRuns(
 ): Promise<readonly ActiveRun[]> {
   const text = `select node, container, record from ${database.table("container_runs")}
     where module = $1 and not is_ended order by node, container, at`;
-  return (await database.run(text, [module])).flatMap((row) => {
+  return (await database.exec(text, [module])).flatMap((row) => {
     const record = readStored<RunRecord | undefined>(row.record as string, undefined);
     if (record?.outcome !== "started") return [];
     const { node, container } = row as Record<"node" | "container", string>;

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import type { Diagnostic, HostDeclaration } from "@mesh/declaration";
 import type { ModuleDifference, PollRequest } from "@mesh/protocol";
-import type { Row, Run } from "@mesh/scheduler/control-plane";
+import type { Exec, Row } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
 import type { Fleet } from "../model/fleet.ts";
@@ -71,10 +71,10 @@ export async function saveHold(
   { database }: Fleet,
   node: string,
   hold: Hold | undefined,
-  run: Run,
+  exec: Exec,
 ): Promise<void> {
   const text = `update ${database.table("nodes")} set hold = $2 where name = $1`;
-  await run(text, [node, hold === undefined ? null : JSON.stringify(hold)]);
+  await exec(text, [node, hold === undefined ? null : JSON.stringify(hold)]);
 }
 
 /**
@@ -83,12 +83,12 @@ export async function saveHold(
  */
 export async function holdRestoredNodes(fleet: Fleet): Promise<void> {
   const { database } = fleet;
-  await database.transact(async (run) => {
-    const rows = await run(`select name, generation, hold from ${database.table("nodes")}`, []);
+  await database.transact(async (exec) => {
+    const rows = await exec(`select name, generation, hold from ${database.table("nodes")}`, []);
     for (const { name, generation, hold } of rows) {
       const earlier = holdOf({ hold: (hold as string | null) ?? undefined });
       const known = earlier?.knownGeneration ?? (generation as number);
-      await saveHold(fleet, name as string, newHold(known), run);
+      await saveHold(fleet, name as string, newHold(known), exec);
     }
   });
 }
@@ -97,16 +97,16 @@ export async function holdRestoredNodes(fleet: Fleet): Promise<void> {
 export async function recordChoice(
   fleet: Fleet,
   { module, choice, node }: { module: string; choice: Choice; node?: string },
-  run: Run,
+  exec: Exec,
 ): Promise<readonly string[]> {
   // The update locks the rows against a poll on another server.
   const text = `update ${fleet.database.table("nodes")} set hold = hold where hold is not null
     returning name, hold`;
-  const rows = (await run(text, [])).filter(({ name }) => name === (node ?? name));
+  const rows = (await exec(text, [])).filter(({ name }) => name === (node ?? name));
   for (const row of rows) {
     const hold = { ...(holdOf({ hold: row.hold as string }) ?? newHold(0)) };
     hold[choice] = [...new Set([...hold[choice], module])];
-    await saveHold(fleet, row.name as string, hold, run);
+    await saveHold(fleet, row.name as string, hold, exec);
   }
   return rows.map(({ name }) => name as string);
 }
@@ -120,7 +120,7 @@ export async function aheadWarnings(
     where hold is not null order by name`;
   const has = ({ hold }: Row): boolean =>
     holdOf({ hold: hold as string })?.agent?.modules?.some((one) => one.module === module) ?? false;
-  return (await database.run(text, [])).filter(has).map(({ name }) => ({
+  return (await database.exec(text, [])).filter(has).map(({ name }) => ({
     code: "node.ahead",
     severity: "warning",
     message: `node ${name} has newer modules than the server`,

@@ -34,7 +34,7 @@ export async function latestContainerRuns(fleet: Fleet): Promise<readonly Latest
       coalesce(${newest("failed", "at")} >= coalesce(${newest("succeeded", "at")}, 0), false)
         as "hasFailed"
     from ${database.rows(CONTAINER)} i`;
-  const rows = await database.run(text, [{ columns: CONTAINER, items }]);
+  const rows = await database.exec(text, [{ columns: CONTAINER, items }]);
   return rows.flatMap(({ node, module, container, hasFailed, ...keys }) =>
     ["started", hasFailed ? "failed" : "succeeded"]
       .filter((outcome) => keys[outcome] !== null)

@@ -93,7 +93,7 @@ async function watchedNodes({ database, scheduler }: Fleet): Promise<readonly Wa
       tolerance_ms as "toleranceMs", protocol, nodes_version as "nodesVersion",
       is_lost and not is_ready as "isLost"
     from ${database.table("nodes")}`;
-  const rows = await database.run(text, []);
+  const rows = await database.exec(text, []);
   const busy = await scheduler.assignments.busyWorkers(rows.map(({ name }) => name as string));
   return rows.flatMap(({ isLost, ...node }) => {
     const hasTasks = busy.has(node.name as string);
@@ -118,7 +118,7 @@ async function applySilence(fleet: Fleet, node: WatchedNode, silentMs: number): 
   ): Promise<boolean> => {
     const text = `update ${database.table("nodes")} set ${change}
       where name = $1 and seen_at = $2 and ${condition} returning name`;
-    return (await database.run(text, [name, seenAt, ...values])).length > 0;
+    return (await database.exec(text, [name, seenAt, ...values])).length > 0;
   };
   // This write also shows that a heartbeat could have been stored.
   if (!(await update("silent_ms = $3", "true", Math.floor(silentMs)))) return leaseMs;

@@ -54,7 +54,7 @@ export async function registerNode(
     const node = { ...described, name, isCordoned: false, generation: 1, declaration };
     const text = `${insertRows(database, database.table("nodes"), NODE)}
       on conflict do nothing returning name`;
-    const added = await database.run(text, [{ columns: NODE, items: [node] }]);
+    const added = await database.exec(text, [{ columns: NODE, items: [node] }]);
     // Another agent has registered at the same moment.
     if (added.length === 0) return registerNode(fleet, request, address);
   } else {
@@ -177,25 +177,25 @@ export async function removeNode(fleet: Fleet, name: string): Promise<void> {
     placed.filter((job) => node && isPastTolerance(node, job)),
   );
   const [nodes, tokens] = [database.table("nodes"), database.table("tokens")];
-  await database.transact(async (run) => {
-    const removed = await run(
+  await database.transact(async (exec) => {
+    const removed = await exec(
       `delete from ${nodes} where name = $1 and not is_ready returning name`,
       [name],
     );
-    const isThere = await run(`select name from ${nodes} where name = $1`, [name]);
+    const isThere = await exec(`select name from ${nodes} where name = $1`, [name]);
     if (isThere.length > 0) {
       const help = `move its work to other nodes with mesh drain ${name}, then stop its agent`;
       throw refusal(409, "node.ready", `the agent of node ${name} is still connected`, help);
     }
-    const jobId = (await scheduler.assignments.busyWorkers([name], run)).get(name);
+    const jobId = (await scheduler.assignments.busyWorkers([name], exec)).get(name);
     if (jobId !== undefined) {
       const help = "try again when the disconnect tolerance of its tasks has passed";
       throw refusal(409, "node.has-tasks", `node ${name} may still run ${jobId}`, help);
     }
-    const revoked = await run(revoking(tokens), [name]);
-    if (removed.length + revoked.length === 0) throw await notFound(fleet, "node", name, { run });
+    const revoked = await exec(revoking(tokens), [name]);
+    if (removed.length + revoked.length === 0) throw await notFound(fleet, "node", name, { exec });
     for (const table of ["assignments", "claims"] as const) {
-      await run(`delete from ${database.table(table)} where node = $1`, [name]);
+      await exec(`delete from ${database.table(table)} where node = $1`, [name]);
     }
   });
   await abandonOrphanedRuns(fleet);

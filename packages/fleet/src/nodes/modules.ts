@@ -5,7 +5,7 @@ import {
   renderDeclaration,
 } from "@mesh/declaration";
 import type { ApplyAnswer, ApplyModuleOptions, ModuleView, PollRequest } from "@mesh/protocol";
-import type { Run } from "@mesh/scheduler/control-plane";
+import type { Exec } from "@mesh/scheduler/control-plane";
 import { declaredContainers } from "../admission/declared-containers.ts";
 import type { Admitted } from "../admission/manifests.ts";
 import { notFound } from "../admission/not-found.ts";
@@ -67,17 +67,17 @@ export async function declarationFor(
   fleet: Fleet,
   node: string,
   generation: number,
-  run: Run = fleet.database.run,
+  exec: Exec = fleet.database.exec,
 ): Promise<HostDeclaration> {
-  const modules = (await run(statements(fleet).ofNode, [node])).map(moduleOf);
+  const modules = (await exec(statements(fleet).ofNode, [node])).map(moduleOf);
   return renderDeclaration(
     modules.map(({ manifest }) => manifest),
     { node, generation },
   );
 }
 
-async function readDeclared(fleet: Fleet, node: string, run: Run) {
-  const [row] = await run(statements(fleet).declaration, [node]);
+async function readDeclared(fleet: Fleet, node: string, exec: Exec) {
+  const [row] = await exec(statements(fleet).declaration, [node]);
   return (
     row && {
       declaration: JSON.parse(row.declaration as string) as HostDeclaration,
@@ -95,17 +95,17 @@ async function readDeclared(fleet: Fleet, node: string, run: Run) {
 async function refreshDeclaration(
   fleet: Fleet,
   node: string,
-  { run, overridesHold = false }: { readonly run: Run; readonly overridesHold?: boolean },
+  { exec, overridesHold = false }: { readonly exec: Exec; readonly overridesHold?: boolean },
 ): Promise<boolean> {
-  const stored = await readDeclared(fleet, node, run);
+  const stored = await readDeclared(fleet, node, exec);
   if (stored === undefined) return false;
   const { declaration, generation, hold } = stored;
-  const fresh = await declarationFor(fleet, node, generation, run);
+  const fresh = await declarationFor(fleet, node, generation, exec);
   const endsHold = hold !== undefined && (overridesHold || differences(hold, fresh)?.length === 0);
-  if (endsHold) await saveHold(fleet, node, undefined, run);
+  if (endsHold) await saveHold(fleet, node, undefined, exec);
   else if (isSameJson({ ...declaration, generation }, fresh)) return false;
   const next = Math.max(generation, endsHold ? (hold.agent?.generation ?? 0) : 0) + 1;
-  await run(statements(fleet).declare, [
+  await exec(statements(fleet).declare, [
     node,
     JSON.stringify({ ...fresh, generation: next }),
     next,
@@ -120,12 +120,12 @@ export async function compareWithAgent(
   reported: { readonly generation: number; readonly modules: PollRequest["modules"] },
 ): Promise<void> {
   const { generation } = reported;
-  const isReleased = await fleet.database.transact(async (run) => {
-    const stored = await readDeclared(fleet, node, run);
+  const isReleased = await fleet.database.transact(async (exec) => {
+    const stored = await readDeclared(fleet, node, exec);
     if (stored === undefined) return false;
     const before = stored.hold ?? newHold(stored.generation);
     if (generation <= before.knownGeneration) {
-      await saveHold(fleet, node, undefined, run);
+      await saveHold(fleet, node, undefined, exec);
       return false;
     }
     const known = before.agent?.generation === generation ? before.agent.modules : undefined;
@@ -133,8 +133,8 @@ export async function compareWithAgent(
     const modules = reported.modules ?? known;
     const hold: Hold = { ...before, agent: { generation, modules, since } };
     if (isSameJson(hold, before)) return false;
-    await saveHold(fleet, node, hold, run);
-    return refreshDeclaration(fleet, node, { run });
+    await saveHold(fleet, node, hold, exec);
+    return refreshDeclaration(fleet, node, { exec });
   });
   if (isReleased) await fleet.database.notify("changes");
 }
@@ -148,7 +148,7 @@ export async function syncNode(fleet: Fleet, node: string): Promise<void> {
     throw refusal(409, "node.not-connected", message, "start its agent, and see mesh status");
   }
   const { database, feed } = fleet;
-  await database.transact((run) => refreshDeclaration(fleet, node, { run, overridesHold: true }));
+  await database.transact((exec) => refreshDeclaration(fleet, node, { exec, overridesHold: true }));
   await database.notify("changes");
   feed.emit(nodeEvent(node, "node.synced", "gets the server's modules"));
 }
@@ -163,20 +163,20 @@ export async function addWithheldSteps(fleet: Fleet, node: string): Promise<void
 /** Changes modules and their nodes' declarations in one transaction. */
 async function change<T>(
   fleet: Fleet,
-  work: (run: Run) => Promise<{ readonly result: T; readonly nodes: readonly string[] }>,
+  work: (exec: Exec) => Promise<{ readonly result: T; readonly nodes: readonly string[] }>,
 ): Promise<T> {
   const { database } = fleet;
-  const result = await database.transact(async (run) => {
-    const done = await work(run);
-    for (const node of done.nodes) await refreshDeclaration(fleet, node, { run });
+  const result = await database.transact(async (exec) => {
+    const done = await work(exec);
+    for (const node of done.nodes) await refreshDeclaration(fleet, node, { exec });
     return done.result;
   });
   await database.notify("changes");
   return result;
 }
 
-async function nodesOf(fleet: Fleet, name: string, run: Run = fleet.database.run) {
-  const rows = await run(statements(fleet).nodes, []);
+async function nodesOf(fleet: Fleet, name: string, exec: Exec = fleet.database.exec) {
+  const rows = await exec(statements(fleet).nodes, []);
   return rows.flatMap(({ node, module }) => (module === name ? [node as string] : []));
 }
 
@@ -193,25 +193,25 @@ export async function applyModule(
     readonly result: Omit<ApplyAnswer, "warnings"> & { readonly nodes: readonly string[] };
     readonly nodes: readonly string[];
   }
-  const work = async (run: Run): Promise<Done> => {
-    const [known] = (await run(sql.find, [name])).map(moduleOf);
-    const nodes = await nodesOf(fleet, name, run);
+  const work = async (exec: Exec): Promise<Done> => {
+    const [known] = (await exec(sql.find, [name])).map(moduleOf);
+    const nodes = await nodesOf(fleet, name, exec);
     const before = known?.manifest;
     if (owner !== undefined && !dryRun) {
-      await saveOwned(fleet, { owner, namespace, kind: "Module", name, id: name }, run);
+      await saveOwned(fleet, { owner, namespace, kind: "Module", name, id: name }, exec);
     }
     if (before !== undefined && compareManifests(before, manifest).changes.length === 0) {
       return { result: { outcome: "unchanged", nodes }, nodes: [] };
     }
-    if (!dryRun) await run(sql.save, [name, JSON.stringify(manifest), fleet.scheduler.now()]);
-    if (!dryRun) await recordChoice(fleet, { module: name, choice: "version" }, run);
+    if (!dryRun) await exec(sql.save, [name, JSON.stringify(manifest), fleet.scheduler.now()]);
+    if (!dryRun) await recordChoice(fleet, { module: name, choice: "version" }, exec);
     const own = before === undefined ? {} : { before };
     const outcome = before === undefined ? "created" : "updated";
     return { result: { outcome, nodes, ...own }, nodes };
   };
   // The change can end a hold.
   const ahead = await aheadWarnings(fleet, name);
-  const result = dryRun ? (await work(fleet.database.run)).result : await change(fleet, work);
+  const result = dryRun ? (await work(fleet.database.exec)).result : await change(fleet, work);
   const { outcome, nodes } = result;
   if (outcome !== "unchanged" && !dryRun) {
     const where = nodes.length === 0 ? "not assigned to a node" : `sent to ${nodes.join(", ")}`;
@@ -227,13 +227,13 @@ export async function applyModule(
 /** Removes the module, also from the nodes that have it. */
 export async function deleteModule(fleet: Fleet, name: string): Promise<void> {
   const sql = statements(fleet);
-  const nodes = await change(fleet, async (run) => {
-    await requireModule(fleet, name, run);
-    const nodes = await nodesOf(fleet, name, run);
-    await run(sql.unassignAll, [name]);
-    await run(sql.delete, [name]);
-    await forgetModuleOwners(fleet, name, run);
-    const held = await recordChoice(fleet, { module: name, choice: "assignment" }, run);
+  const nodes = await change(fleet, async (exec) => {
+    await requireModule(fleet, name, exec);
+    const nodes = await nodesOf(fleet, name, exec);
+    await exec(sql.unassignAll, [name]);
+    await exec(sql.delete, [name]);
+    await forgetModuleOwners(fleet, name, exec);
+    const held = await recordChoice(fleet, { module: name, choice: "assignment" }, exec);
     return { result: nodes, nodes: [...nodes, ...held] };
   });
   const where = nodes.length === 0 ? "" : `, also from ${nodes.join(", ")}`;
@@ -248,10 +248,10 @@ export async function assignModule(
 ): Promise<ModuleView> {
   const sql = statements(fleet);
   await requireNode(fleet, node);
-  const isChanged = await change(fleet, async (run) => {
-    await requireModule(fleet, name, run);
-    const changed = await run(isWanted ? sql.assign : sql.unassign, [name, node]);
-    await recordChoice(fleet, { module: name, choice: "assignment", node }, run);
+  const isChanged = await change(fleet, async (exec) => {
+    await requireModule(fleet, name, exec);
+    const changed = await exec(isWanted ? sql.assign : sql.unassign, [name, node]);
+    await recordChoice(fleet, { module: name, choice: "assignment", node }, exec);
     return { result: changed.length > 0, nodes: [node] };
   });
   if (isChanged) {
@@ -261,14 +261,14 @@ export async function assignModule(
   return readModule(fleet, name);
 }
 
-async function requireModule(fleet: Fleet, name: string, run: Run): Promise<Module> {
-  const [row] = await run(statements(fleet).find, [name]);
-  if (row === undefined) throw await notFound(fleet, "module", name, { run });
+async function requireModule(fleet: Fleet, name: string, exec: Exec): Promise<Module> {
+  const [row] = await exec(statements(fleet).find, [name]);
+  if (row === undefined) throw await notFound(fleet, "module", name, { exec });
   return moduleOf(row);
 }
 
 export async function readModule(fleet: Fleet, name: string): Promise<ModuleView> {
-  const module = await requireModule(fleet, name, fleet.database.run);
+  const module = await requireModule(fleet, name, fleet.database.exec);
   return { module: name, ...module, nodes: await nodesOf(fleet, name) };
 }
 
@@ -276,8 +276,8 @@ const MODULES = pager("modules", keyString);
 
 export async function readModules(fleet: Fleet, query: PageQuery): Promise<Page<ModuleView>> {
   const sql = statements(fleet);
-  const rows = await fleet.database.run(sql.list, [MODULES.after(query) ?? "", query.limit + 1]);
-  const assigned = await fleet.database.run(sql.nodes, []);
+  const rows = await fleet.database.exec(sql.list, [MODULES.after(query) ?? "", query.limit + 1]);
+  const assigned = await fleet.database.exec(sql.nodes, []);
   const views = rows.map(moduleOf).map((module) => {
     const { module: name } = module.manifest;
     const nodes = assigned.flatMap((row) => (row.module === name ? [row.node as string] : []));

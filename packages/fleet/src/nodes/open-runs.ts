@@ -33,7 +33,7 @@ async function listOpenRuns(
 ): Promise<readonly OpenRun[]> {
   const text = `select node, module, container, record from ${database.table("container_runs")}
     where not is_ended and ${condition} limit ${MAX_RUNS}`;
-  const rows = await database.run(text, values);
+  const rows = await database.exec(text, values);
   return rows.flatMap((row) => {
     const { record: stored, ...place } = row as Record<
       "node" | "module" | "container" | "record",
@@ -57,7 +57,7 @@ async function abandon({ database, scheduler }: Fleet, run: OpenRun): Promise<vo
     reason: "unknown",
     message: "its node was removed, and its end was never reported",
   };
-  await database.run(
+  await database.exec(
     `update ${database.table("container_runs")} set outcome = 'failed', record = $5
       where node = $1 and module = $2 and container = $3 and key = $4 and not is_ended`,
     [node, module, container, `run:${runId}`, JSON.stringify(record)],

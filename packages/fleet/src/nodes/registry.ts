@@ -26,7 +26,7 @@ export const offersOf = ({ offers }: NodeRecord): NodeView["offers"] =>
 
 export async function findNode({ database }: Fleet, name: string): Promise<NodeRecord | undefined> {
   const text = `select ${selectList(NODE)} from ${database.table("nodes")} where name = $1`;
-  const [row] = await database.run(text, [name]);
+  const [row] = await database.exec(text, [name]);
   return row && nodeOf(row);
 }
 
@@ -43,7 +43,7 @@ export async function listNodes(
 ): Promise<readonly NodeRecord[]> {
   const nodes = database.table("nodes");
   const text = `select ${selectList(NODE)} from ${nodes} where name > $1 order by name limit $2`;
-  return (await database.run(text, [after, limit])).map(nodeOf);
+  return (await database.exec(text, [after, limit])).map(nodeOf);
 }
 
 const NODES = pager("nodes", keyString);
@@ -65,14 +65,14 @@ export async function updateNode(
   const changes = columns.map(([field, column]) => `${column} = i."${field}"`);
   const text = `update ${database.table("nodes")} as n set ${changes.join(", ")}
     from ${database.rows(own)} i where n.name = i."name"`;
-  await database.run(text, [{ columns: own, items: [{ name, ...changed }] }]);
+  await database.exec(text, [{ columns: own, items: [{ name, ...changed }] }]);
 }
 
 export async function readNodes(fleet: Fleet, nodes: readonly NodeRecord[]) {
   const { database } = fleet;
   const names = nodes.map(({ name }) => name);
   const used = await usedByNode(fleet, names);
-  const modules = await database.run(
+  const modules = await database.exec(
     `select module, node from ${database.table("assignments")} order by module`,
     [],
   );
@@ -107,7 +107,7 @@ const leaseEndOf = ({ scheduler, settings }: Fleet, seenAt: number): number =>
 export async function silentNodes(fleet: Fleet): Promise<ReadonlyMap<string, number>> {
   const { database } = fleet;
   const text = `select name, seen_at from ${database.table("nodes")} where not is_ready`;
-  const rows = await database.run(text, []);
+  const rows = await database.exec(text, []);
   return new Map(rows.map((row) => [`${row.name}`, leaseEndOf(fleet, Number(row.seen_at))]));
 }
 

@@ -70,7 +70,7 @@ async function exclusiveSchedules(
 /** All nodes, as if each were ready and empty. They are read again only after a change. */
 export async function knownNodes(fleet: Fleet): Promise<KnownNodes> {
   const { database } = fleet;
-  const [row] = await database.run(
+  const [row] = await database.exec(
     `select count(*) as count, coalesce(max(described_at), 0) as version,
         coalesce(sum(described_at % 1000000000), 0) as checksum
       from ${database.table("nodes")}`,

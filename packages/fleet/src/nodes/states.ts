@@ -43,7 +43,7 @@ const isRawExec = (labels: Labels): boolean => labels[ENGINE_LABEL] === "raw-exe
 
 /** Each `key=value` of a container node. One that is down counts, so that its Jobs wait for it. */
 async function labelsOfContainerNodes({ database }: Fleet): Promise<ReadonlySet<string>> {
-  const rows = await database.run(`select labels, engine from ${database.table("nodes")}`, []);
+  const rows = await database.exec(`select labels, engine from ${database.table("nodes")}`, []);
   const all = rows.map((row) => labelsOf({ labels: `${row.labels}`, engine: `${row.engine}` }));
   const pairs = all.filter((labels) => !isRawExec(labels)).flatMap(Object.entries);
   return new Set(pairs.map(([key, value]) => `${key}=${value}`));

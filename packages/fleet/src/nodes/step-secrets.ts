@@ -52,7 +52,7 @@ async function withValues({ database }: Fleet, named: readonly Secret[]): Promis
     where namespace = '${STEP_NAMESPACE}'
       and name in (select i."name" from ${database.rows(NAME)} i)`;
   const items = [...new Set(named.map(({ name }) => name))].map((name) => ({ name }));
-  const rows = (await database.run(text, [{ columns: NAME, items }])) as readonly Secret[];
+  const rows = (await database.exec(text, [{ columns: NAME, items }])) as readonly Secret[];
   return [...unique.values()].map(
     (one) => rows.find(({ name, key }) => name === one.name && key === one.key) ?? one,
   );

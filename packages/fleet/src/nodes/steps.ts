@@ -18,7 +18,7 @@ export async function readSteps(
   const steps = new Map<string, StepView>();
   const ended = `select node, container, record from ${database.table("container_runs")}
     where module = $1 and key like 'step:%'`;
-  for (const row of await database.run(ended, [module])) {
+  for (const row of await database.exec(ended, [module])) {
     const {
       node,
       container,
@@ -40,7 +40,7 @@ export async function readSteps(
   // A host reports only the end of a step, so until then its output is the only sign of it.
   const printed = `select at from ${database.table("output_sizes")} where of_run = $1`;
   for (const [runId, place] of declared) {
-    const [row] = steps.has(runId) ? [] : await database.run(printed, [runId]);
+    const [row] = steps.has(runId) ? [] : await database.exec(printed, [runId]);
     if (row === undefined) continue;
     steps.set(runId, { ...place, module, runId, at: Number(row.at), isDeclared: true });
   }
@@ -56,7 +56,7 @@ async function declaredSteps(
 ): Promise<ReadonlyMap<string, Pick<StepView, "node" | "container">>> {
   const text = `select node from ${fleet.database.table("assignments")} where module = $1`;
   const steps = new Map<string, Pick<StepView, "node" | "container">>();
-  for (const row of await fleet.database.run(text, [module])) {
+  for (const row of await fleet.database.exec(text, [module])) {
     const node = await findNode(fleet, row.node as string);
     if (node === undefined) continue;
     for (const { name, hash, "run-once": isStep } of containersOf(node, module)) {

@@ -26,12 +26,11 @@ export async function createJoinToken(
   const tokens = database.table("tokens");
   const now = scheduler.now();
   const [token, expiresAt] = [newToken("join"), now + expiresSeconds * 1000];
-  await database.run(`delete from ${tokens} where expires_at <= $1`, [now]);
-  await database.run(`insert into ${tokens} (digest, created_at, expires_at) values ($1, $2, $3)`, [
-    textOf(token),
-    now,
-    expiresAt,
-  ]);
+  await database.exec(`delete from ${tokens} where expires_at <= $1`, [now]);
+  await database.exec(
+    `insert into ${tokens} (digest, created_at, expires_at) values ($1, $2, $3)`,
+    [textOf(token), now, expiresAt],
+  );
   const message = `A join token is created, valid until ${new Date(expiresAt).toISOString()}`;
   feed.emit(serverEvent("join-token.created", message));
   return { token, expiresAt };
@@ -48,8 +47,8 @@ export async function joinNode(
   checkLabelName(node, "a node's name");
   const [tokens, nodes] = [database.table("tokens"), database.table("nodes")];
   const [token, now] = [newToken("node"), scheduler.now()];
-  const stored = await database.transact(async (run) => {
-    const known = await run(
+  const stored = await database.transact(async (exec) => {
+    const known = await exec(
       `select digest from ${tokens} where digest = $1 and node is null and expires_at > $2`,
       [textOf(joinToken), now],
     );
@@ -57,7 +56,7 @@ export async function joinNode(
       const help = "create a new one: mesh node token";
       throw refusal(401, "join.token", "the join token is invalid or has expired", help);
     }
-    return run(
+    return exec(
       `insert into ${tokens} as t (digest, node, joined_with, created_at) values ($1, $2, $3, $4)
         on conflict (node) do update set digest = excluded.digest,
           joined_with = excluded.joined_with, created_at = excluded.created_at
@@ -86,7 +85,7 @@ export const revoking = (tokens: string): string => `delete from ${tokens} where
 /** Ends the node's token, and the join token that it came with. The node can join again. */
 export async function revokeToken(fleet: Fleet, node: string): Promise<void> {
   const { database, feed } = fleet;
-  const revoked = await database.run(revoking(database.table("tokens")), [node]);
+  const revoked = await database.exec(revoking(database.table("tokens")), [node]);
   if (revoked.length === 0) throw await notFound(fleet, "node", node, { what: "token of node" });
   feed.emit(nodeEvent(node, "node.revoked", "can no longer use its token"));
 }
@@ -105,7 +104,7 @@ export function tokenReader({ database, scheduler }: Fleet): NodeOfToken {
     // A clock that was set back must not extend a cache entry.
     if (found !== undefined && Math.abs(at - found.at) < KNOWN_MS) return found.node;
     known.delete(key);
-    const [row] = await database.run(text, [key]);
+    const [row] = await database.exec(text, [key]);
     if (row === undefined) return undefined;
     const node = row.node as string;
     known.set(key, { node, at });

@@ -51,7 +51,7 @@ export async function deliver(
 
 /** Ends the problem of a receiver, which has just accepted a message. */
 export async function markWorking({ database }: Fleet, { name }: Endpoint): Promise<void> {
-  await database.run(
+  await database.exec(
     `update ${database.table("receivers")} set failing_since = null, failure = null
       where name = $1 and failing_since is not null`,
     [name],
@@ -59,7 +59,7 @@ export async function markWorking({ database }: Fleet, { name }: Endpoint): Prom
 }
 
 async function markFailing(fleet: Fleet, { name }: Endpoint, reason: string): Promise<void> {
-  await fleet.database.run(
+  await fleet.database.exec(
     `update ${fleet.database.table("receivers")}
       set failing_since = coalesce(failing_since, $2), failure = $3 where name = $1`,
     [name, fleet.scheduler.now(), reason],
@@ -94,7 +94,7 @@ async function nextMessage(
   { name }: Endpoint,
 ): Promise<{ readonly uid: string; readonly dueAt: number } | undefined> {
   const table = database.table("messages");
-  const [row] = await database.run(
+  const [row] = await database.exec(
     `select schedule_uid as uid, next_at as at,
         (select next_at from ${table} where receiver = $1 and schedule_uid = $2) as paused
       from ${table} where receiver = $1 and count > 0 order by next_at limit 1`,
@@ -111,7 +111,7 @@ async function claimMessage(
 ): Promise<Claim | undefined> {
   const now = scheduler.now();
   const expiresAt = now + CLAIM_MS;
-  const [row] = await database.run(
+  const [row] = await database.exec(
     `update ${database.table("messages")} set next_at = $3, tries = tries + 1
       where receiver = $1 and schedule_uid = $2 and next_at <= $4 and count > 0
       returning tries, count, notice, cause, sent_cause, repeats`,
@@ -134,7 +134,7 @@ async function complete({ database, scheduler }: Fleet, claim: Claim): Promise<v
   const now = scheduler.now();
   const repeatAt = now + quietMsAfter(repeats);
   const cause = repeats === 0 ? null : causeOf(notice);
-  await database.run(
+  await database.exec(
     `update ${database.table("messages")}
       set count = count - $4, tries = 0, sent_cause = $5, repeats = $6, sent_at = $7,
         next_at = case when cause = $5 then cast($8 as bigint) else cast($9 as bigint) end
@@ -146,7 +146,7 @@ async function complete({ database, scheduler }: Fleet, claim: Claim): Promise<v
 async function retry({ database, scheduler }: Fleet, claim: Claim, delayMs: number): Promise<void> {
   const retryAt = scheduler.now() + delayMs;
   const ifReplacedAt = Math.min(retryAt, scheduler.now() + INTERVAL_MS);
-  await database.run(
+  await database.exec(
     `update ${database.table("messages")}
       set next_at = case when count = $4 then cast($5 as bigint) else cast($6 as bigint) end
       where ${STILL_CLAIMED}`,
@@ -155,7 +155,7 @@ async function retry({ database, scheduler }: Fleet, claim: Claim, delayMs: numb
 }
 
 async function pause({ database }: Fleet, { name }: Endpoint, until: number): Promise<void> {
-  await database.run(
+  await database.exec(
     `insert into ${database.table("messages")} as m
         (receiver, schedule_uid, next_at, tries, count, notice) values ($1, $2, $3, 0, 0, '{}')
       on conflict (receiver, schedule_uid)

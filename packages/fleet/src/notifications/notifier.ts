@@ -125,11 +125,11 @@ export async function forgetReceivers({ database, scheduler }: Fleet): Promise<v
   const { table } = database;
   const before = scheduler.now() - FORGOTTEN_MS;
   const text = `delete from ${table("receivers")} where seen_at < $1 returning name`;
-  if ((await database.run(text, [before])).length === 0) return;
+  if ((await database.exec(text, [before])).length === 0) return;
   const known = `select name from ${table("receivers")}`;
-  await database.run(`delete from ${table("messages")} where receiver not in (${known})`, []);
+  await database.exec(`delete from ${table("messages")} where receiver not in (${known})`, []);
   for (const one of ["happenings", "alerts"] as const) {
-    await database.run(`delete from ${table(one)} where not exists (${known})`, []);
+    await database.exec(`delete from ${table(one)} where not exists (${known})`, []);
   }
 }
 
@@ -137,7 +137,7 @@ export async function forgetReceivers({ database, scheduler }: Fleet): Promise<v
 async function forgetDelivered({ database, scheduler }: Fleet): Promise<void> {
   const text = `delete from ${database.table("messages")}
     where count = 0 and next_at < $1 and (sent_cause is null or next_at < $2)`;
-  await database.run(text, [scheduler.now(), scheduler.now() - MAX_INTERVAL_MS]);
+  await database.exec(text, [scheduler.now(), scheduler.now() - MAX_INTERVAL_MS]);
 }
 
 async function announce(
@@ -152,7 +152,7 @@ async function announce(
   if (items.length === 0) return;
   const text = `${insertRows(database, database.table("receivers"), RECEIVER)}
     on conflict (name) do update set wants = excluded.wants, seen_at = excluded.seen_at`;
-  await database.run(text, [{ columns: RECEIVER, items }]);
+  await database.exec(text, [{ columns: RECEIVER, items }]);
 }
 
 /** Turns outbox rows into messages. Rows are deleted first, so only one server queues each. */
@@ -160,16 +160,16 @@ async function takeNotices(fleet: Fleet) {
   const { database, scheduler } = fleet;
   const { ids, isMore, notices } = await readHappenings(fleet);
   if (ids.items.length === 0) return { isMore, hasNotices: false };
-  const found = await database.run(
+  const found = await database.exec(
     `select name, wants from ${database.table("receivers")} order by name`,
     [],
   );
   const table = database.table("messages");
   const name = unqualified(table);
-  await database.transact(async (run) => {
+  await database.transact(async (exec) => {
     const gone = `delete from ${database.table("happenings")} where id in
       (select cast(i."id" as bigint) from ${database.rows(ids.columns)} i) returning id`;
-    const own = new Set((await run(gone, [ids])).map(({ id }) => String(id)));
+    const own = new Set((await exec(gone, [ids])).map(({ id }) => String(id)));
     const mine = notices.filter(({ row }) => own.has(row));
     const items = found.flatMap((row) => messagesFor(row, mine, scheduler.now()));
     // A recovery ends the pause between repeated failures.
@@ -179,7 +179,7 @@ async function takeNotices(fleet: Fleet) {
         next_at = case when tries > 0 then next_at else sent_at + ${INTERVAL_MS} end
       where sent_cause is not null
         and schedule_uid in (select i."scheduleUid" from ${database.rows(SUBJECT)} i)`;
-    if (recovered.length > 0) await run(reset, [{ columns: SUBJECT, items: recovered }]);
+    if (recovered.length > 0) await exec(reset, [{ columns: SUBJECT, items: recovered }]);
     if (items.length === 0) return;
     // A new notice waits out neither the backoff of the one it replaces, nor the pause of another
     // cause. A claim has raised `tries`, and ends within the interval, so it is left alone.
@@ -190,7 +190,7 @@ async function takeNotices(fleet: Fleet) {
       do update set count = ${name}.count + excluded.count, notice = excluded.notice,
         cause = excluded.cause,
         next_at = case when ${name}.next_at > ${latest} then ${latest} else ${name}.next_at end`;
-    await run(text, [{ columns: MESSAGE, items }]);
+    await exec(text, [{ columns: MESSAGE, items }]);
   });
   return { isMore, hasNotices: notices.length > 0 };
 }

@@ -50,7 +50,7 @@ export async function readHappenings(fleet: Fleet) {
   const { database, scheduler } = fleet;
   const text = `select ${selectList(COLUMNS)} from ${database.table("happenings")} h
     order by id limit ${PAGE}`;
-  const rows = (await database.run(text, [])).map((row) => fromRow<Happening>(COLUMNS, row));
+  const rows = (await database.exec(text, [])).map((row) => fromRow<Happening>(COLUMNS, row));
   const schedules = await scheduler.schedules.load(rows.map((row) => row.scheduleUid));
   const all = rows.map((row) => {
     const schedule = schedules.get(row.scheduleUid);

@@ -38,25 +38,25 @@ export async function noteProblems(fleet: Fleet): Promise<boolean> {
   const keys = [...problems.keys()].sort();
   const refresh = `update ${table} as p set seen_at = i."seenAt"
     from ${database.rows(OPEN_PROBLEM)} i where p.key = i."key"`;
-  if (keys.length > 0) await database.run(refresh, [rowsOf(keys)]);
+  if (keys.length > 0) await database.exec(refresh, [rowsOf(keys)]);
   const recoveryKeys = [...problems.values()].flatMap(({ recoveryKey }) => recoveryKey ?? []);
   const keep = `${insertRows(database, table, OPEN_PROBLEM)}
     on conflict (key) do update set seen_at = excluded.seen_at`;
-  if (recoveryKeys.length > 0) await database.run(keep, [rowsOf(recoveryKeys.sort())]);
+  if (recoveryKeys.length > 0) await database.exec(keep, [rowsOf(recoveryKeys.sort())]);
   const hasRecoveries = await closeProblems(fleet, seenAt - CLOSE_AFTER_MS);
   const due = keys.filter((key) => problems.get(key)?.notice !== undefined);
   if (due.length === 0) return hasRecoveries;
-  return database.transact(async (run) => {
+  return database.transact(async (exec) => {
     const open = `${insertRows(database, table, OPEN_PROBLEM)}
       on conflict do nothing returning key`;
-    const items = (await run(open, [rowsOf(due)])).map(({ key }) => ({
+    const items = (await exec(open, [rowsOf(due)])).map(({ key }) => ({
       key,
       kind: "problem",
       notice: JSON.stringify(noticeOf(problems.get(key as string) as Problem)),
     }));
     if (items.length === 0) return hasRecoveries;
     const queue = insertRows(database, database.table("happenings"), HAPPENING);
-    await run(queue, [{ columns: HAPPENING, items }]);
+    await exec(queue, [{ columns: HAPPENING, items }]);
     return true;
   });
 }
@@ -67,19 +67,21 @@ async function closeProblems(fleet: Fleet, before: number): Promise<boolean> {
   const table = database.table("open_problems");
   const keysOf = (rows: readonly Row[]): string[] => rows.map(({ key }) => key as string);
   const seen = async (comparison: string): Promise<readonly string[]> =>
-    keysOf(await database.run(`select key from ${table} where seen_at ${comparison} $1`, [before]));
+    keysOf(
+      await database.exec(`select key from ${table} where seen_at ${comparison} $1`, [before]),
+    );
   const closed = await seen("<");
   if (closed.length === 0) return false;
   const recoveries = await findRecoveries(fleet, { closed, open: await seen(">=") });
-  return database.transact(async (run) => {
+  return database.transact(async (exec) => {
     const text = `delete from ${table} where seen_at < $1 returning key`;
-    const deleted = new Set(keysOf(await run(text, [before])));
+    const deleted = new Set(keysOf(await exec(text, [before])));
     const items = recoveries
       .filter(({ closedKey }) => deleted.has(closedKey))
       .map(({ key, notice }) => ({ key, kind: "problem", notice: JSON.stringify(notice) }));
     if (items.length === 0) return false;
     const queue = insertRows(database, database.table("happenings"), HAPPENING);
-    await run(queue, [{ columns: HAPPENING, items }]);
+    await exec(queue, [{ columns: HAPPENING, items }]);
     return true;
   });
 }

@@ -99,7 +99,7 @@ function createProbe({ database, now, elapsed }: Parameters<typeof createHealth>
   const write = async (): Promise<void> => {
     try {
       const at = now();
-      await database.run(text, [at]);
+      await database.exec(text, [at]);
       state = { lastWriteAt: at };
     } catch (error) {
       state = { ...state, problem: oneLine(error) };

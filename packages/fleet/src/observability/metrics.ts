@@ -149,9 +149,9 @@ type Gauges = ReturnType<typeof createGauges>;
 /** Sets the gauges that come from the database. Returns the namespaces. */
 async function readWork(fleet: Fleet, gauges: Gauges): Promise<readonly string[]> {
   const { database, scheduler } = fleet;
-  const { run, table } = database;
+  const { exec, table } = database;
   const now = scheduler.now();
-  const nodes = await run(
+  const nodes = await exec(
     `select name, is_ready as ready, is_cordoned as cordoned, unhealthy,
       cpu_millicores as cpu, memory_bytes as memory from ${table("nodes")}`,
     [],
@@ -196,7 +196,7 @@ async function readProblems(fleet: Fleet, gauges: Gauges): Promise<void> {
 async function readLastSuccesses({ database, scheduler }: Fleet, gauges: Gauges): Promise<void> {
   const text = `select schedule_uid as uid, at from ${database.table("last_successes")}
     order by schedule_uid`;
-  const times = new Map((await database.run(text, [])).map(({ uid, at }) => [uid, Number(at)]));
+  const times = new Map((await database.exec(text, [])).map(({ uid, at }) => [uid, Number(at)]));
   for (const { uid, namespace, name } of await scheduler.schedules.keys()) {
     gauges.lastSuccess.set({ namespace, schedule: name }, (times.get(uid) ?? 0) / 1000);
   }

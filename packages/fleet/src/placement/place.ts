@@ -110,7 +110,10 @@ async function bindClaims(
 ): Promise<ReadonlyMap<string, string>> {
   const table = database.table("claims");
   const read = async () => {
-    const rows = await database.run(`select namespace, claim, node, deletion_id from ${table}`, []);
+    const rows = await database.exec(
+      `select namespace, claim, node, deletion_id from ${table}`,
+      [],
+    );
     const nodeOf = (row: Row): string => (row.deletion_id === null ? `${row.node}` : NOWHERE);
     return new Map(rows.map((row) => [`${row.namespace}/${row.claim}`, nodeOf(row)]));
   };
@@ -128,7 +131,7 @@ async function bindClaims(
   for (const { taskId, nodeId } of assignments) {
     for (const claim of claimsOf.get(taskId) ?? []) {
       const [namespace, name] = claim.split("/");
-      await database.run(
+      await database.exec(
         `insert into ${table} (namespace, claim, node) values ($1, $2, $3) on conflict do nothing`,
         [namespace, name, nodeId],
       );
@@ -142,7 +145,7 @@ export async function roomOfNamespaces(fleet: Fleet): Promise<(namespace: string
   const { runningTasksPerNamespace: ceiling } = fleet.settings.ceilings;
   if (ceiling === undefined) return () => Infinity;
   const { database, scheduler } = fleet;
-  const nodes = await database.run(`select name from ${database.table("nodes")}`, []);
+  const nodes = await database.exec(`select name from ${database.table("nodes")}`, []);
   const running = new Map<string, number>();
   for (const { work, count } of await scheduler.assignments.count(
     nodes.map(({ name }) => name as string),

@@ -91,12 +91,12 @@ export function unschedulableReporter(fleet: Fleet): () => Promise<number | unde
       fleet,
       late.map(({ work }) => work),
     );
-    for (const { work } of await database.run(`select work from ${table}`, [])) {
+    for (const { work } of await database.exec(`select work from ${table}`, [])) {
       if (waiting.some((one) => one.work === work)) continue;
-      await database.run(`delete from ${table} where work = $1`, [work]);
+      await database.exec(`delete from ${table} where work = $1`, [work]);
     }
     for (const [work, { why }] of reasons) {
-      if ((await database.run(changed, [work, why])).length === 0) continue;
+      if ((await database.exec(changed, [work, why])).length === 0) continue;
       const oldest = await scheduler.assignments.listDue(work, { until: now, limit: 1 });
       const [first] = await scheduler.jobs.load(oldest);
       if (first === undefined) continue;

@@ -80,7 +80,7 @@ export async function findStepRun(
 ): Promise<{ readonly host: NodeRecord; readonly record: RunRecord } | undefined> {
   const host = await findNode(fleet, step.node);
   if (host === undefined || !schedules(host, step)) return undefined;
-  const [row] = await fleet.database.run(
+  const [row] = await fleet.database.exec(
     `select record from ${fleet.database.table("container_runs")}
       where node = $1 and module = $2 and container = $3 and key = $4`,
     [step.node, step.module, step.container, key],
@@ -126,7 +126,7 @@ async function failedStreaks({ database }: Fleet) {
     where c.node = picked.node and c.module = picked.module and c.container = picked.container
       and c.outcome = 'failed' and c.key like 'run:%' and c.at >= picked.succeeded_at
     group by c.node, c.module, c.container`;
-  return (await database.run(text, [])) as unknown as readonly (Streak & { record: string })[];
+  return (await database.exec(text, [])) as unknown as readonly (Streak & { record: string })[];
 }
 
 /** The skips since each step's active run started, with the key of that run. */
@@ -141,7 +141,7 @@ async function blockedStreaks({ database, scheduler }: Fleet) {
         where ${SAME_CONTAINER} and r.at > c.at
           and r.outcome in ('started', 'succeeded', 'failed', 'cancelled'))
     group by c.node, c.module, c.container having min(r.at) <= $1`;
-  const rows = await database.run(text, [scheduler.now() - GRACE_MS]);
+  const rows = await database.exec(text, [scheduler.now() - GRACE_MS]);
   return rows as unknown as readonly (Streak & { key: string })[];
 }
 
@@ -158,7 +158,7 @@ async function missedStreaks({ database, scheduler }: Fleet) {
         where ${SAME_CONTAINER} and r.outcome = 'succeeded' and r.at > c.at)
     order by at desc limit ${MAX_MISSED_ROWS}`;
   const streaks = new Map<string, Step & Omit<MissedRecord, "outcome">>();
-  for (const row of await database.run(text, [])) {
+  for (const row of await database.exec(text, [])) {
     const { record: stored, ...step } = row as Step & { record: string };
     const record = readStored<MissedRecord | undefined>(stored, undefined);
     if (!record || !isLost(record) || record.lastAt < scheduler.now() - MISSED_WINDOW_MS) continue;

@@ -57,8 +57,8 @@ async function note({ database }: Fleet, items: readonly Row[]): Promise<void> {
   if (items.length === 0) return;
   const [alerts, happenings] = [database.table("alerts"), database.table("happenings")];
   const columns = HAPPENING.slice(1);
-  await database.transact(async (run) => {
-    const added = await run(
+  await database.transact(async (exec) => {
+    const added = await exec(
       `${insertRows(database, alerts, ALERT)} on conflict do nothing returning schedule_uid`,
       [{ columns: ALERT, items }],
     );
@@ -66,16 +66,16 @@ async function note({ database }: Fleet, items: readonly Row[]): Promise<void> {
     const uids = new Set(added.map((row) => row.schedule_uid ?? row.scheduleUid));
     const fresh = items.filter(({ scheduleUid }) => uids.has(scheduleUid));
     if (fresh.length === 0) return;
-    await run(insertRows(database, happenings, columns), [{ columns, items: fresh }]);
+    await exec(insertRows(database, happenings, columns), [{ columns, items: fresh }]);
   });
 }
 
 /** Deletes the alerts of schedules that are gone or have caught up, so that they can recur. */
 export async function clearResolvedAlerts(fleet: Fleet): Promise<void> {
   const { database, scheduler } = fleet;
-  const { run, table, rows } = database;
+  const { exec, table, rows } = database;
   const threshold = { now: scheduler.now(), graceMs: GRACE_MS };
-  const alerts = await run(`select ${selectList(ALERT)} from ${table("alerts")}`, []);
+  const alerts = await exec(`select ${selectList(ALERT)} from ${table("alerts")}`, []);
   const known = await scheduler.schedules.load(alerts.map((row) => row.scheduleUid as string));
   const hasSteps = alerts.some(({ scheduleUid }) => stepOf(scheduleUid as string));
   const nodes = hasSteps ? await listNodes(fleet) : [];
@@ -89,5 +89,5 @@ export async function clearResolvedAlerts(fleet: Fleet): Promise<void> {
   });
   const text = `delete from ${table("alerts")}
     where (schedule_uid, kind) in (select i."scheduleUid", i."kind" from ${rows(ALERT)} i)`;
-  if (resolved.length > 0) await run(text, [{ columns: ALERT, items: resolved }]);
+  if (resolved.length > 0) await exec(text, [{ columns: ALERT, items: resolved }]);
 }

@@ -145,5 +145,5 @@ async function endedStep(fleet: Fleet, step: Step, runId: string): Promise<Step 
 async function isFailing({ database }: Fleet, uid: string): Promise<boolean> {
   const text = `select kind from ${database.table("alerts")}
     where schedule_uid = $1 and kind = 'failed'`;
-  return (await database.run(text, [uid])).length > 0;
+  return (await database.exec(text, [uid])).length > 0;
 }

@@ -113,7 +113,7 @@ async function valuesOf(
     where namespace = $1 and name = $2 and key = $3`;
   let isComplete = true;
   for (const { name, key = "value" } of works.flatMap(({ secrets = [] }) => secrets)) {
-    const [row] = await database.run(text, [namespace, name, key]);
+    const [row] = await database.exec(text, [namespace, name, key]);
     if (row !== undefined) values.push(row.value as string);
     if (row === undefined || (row.updatedAt as number) > startedAt) isComplete = false;
   }

@@ -17,7 +17,7 @@ export async function failingReceivers(
 ): Promise<readonly FailingReceiver[]> {
   const { database, scheduler, receivers } = fleet;
   if (receivers.length === 0) return [];
-  const rows = await database.run(
+  const rows = await database.exec(
     `select name, failing_since, failure,
         (select count(*) from ${database.table("messages")}
           where receiver = r.name and count > 0) as queued

@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import type { ClaimView, HeartbeatRequest, Lease } from "@mesh/protocol";
-import type { Columns, Run } from "@mesh/scheduler/control-plane";
+import type { Columns, Exec } from "@mesh/scheduler/control-plane";
 import * as v from "valibot";
 import { notFound } from "../admission/not-found.ts";
 import { keyString, type Page, type PageQuery, pager } from "../db/paging.ts";
@@ -67,14 +67,14 @@ export async function deleteClaim(fleet: Fleet, key: ClaimKey): Promise<ClaimVie
   const { namespace, name } = key;
   const view = await readClaim(fleet, key);
   const deletedAt = scheduler.now();
-  const isMarked = await database.transact(async (run) => {
+  const isMarked = await database.transact(async (exec) => {
     // The row is locked before the check, so `useClaims` either precedes that or sees the mark.
-    const marked = await run(
+    const marked = await exec(
       `update ${database.table("claims")} set deletion_id = $4, deleted_at = $5
         where namespace = $1 and claim = $2 and node = $3 and deletion_id is null returning node`,
       [namespace, name, view.node, randomUUID(), deletedAt],
     );
-    if (marked.length > 0) await requireDeletable(fleet, view, run);
+    if (marked.length > 0) await requireDeletable(fleet, view, exec);
     return marked.length > 0;
   });
   if (isMarked) feed.emit(claimEvent(key, "claim.deleting", `is being deleted on ${view.node}`));
@@ -86,9 +86,9 @@ export async function deleteClaim(fleet: Fleet, key: ClaimKey): Promise<ClaimVie
 async function requireDeletable(
   fleet: Fleet,
   { namespace, name }: ClaimKey,
-  run: Run,
+  exec: Exec,
 ): Promise<void> {
-  const job = (await usersOf(fleet, namespace, run)).get(name);
+  const job = (await usersOf(fleet, namespace, exec)).get(name);
   if (job !== undefined) {
     const message = `claim ${namespace}/${name} is used by the unfinished Job ${job}`;
     const help = `wait until it has stopped, or cancel it: mesh cancel ${job} -n ${namespace}`;
@@ -115,7 +115,7 @@ export async function useClaims(
     where namespace = $1 and claim = $2 and node = $3 and deletion_id is null returning has_data`;
   const existing: string[] = [];
   for (const name of names) {
-    const [row] = await database.run(text, [namespace, name, node, scheduler.now()]);
+    const [row] = await database.exec(text, [namespace, name, node, scheduler.now()]);
     if (row === undefined) return undefined;
     if (row.has_data) existing.push(name);
   }
@@ -130,7 +130,7 @@ export async function noteClaimData(
 ): Promise<void> {
   const text = `update ${database.table("claims")} set has_data = true
     where namespace = $1 and claim = $2 and node = $3 and not has_data`;
-  for (const name of names) await database.run(text, [namespace, name, node]);
+  for (const name of names) await database.exec(text, [namespace, name, node]);
 }
 
 /** Stores the results in a heartbeat, and returns the deletions that its node still has to do. */
@@ -146,8 +146,8 @@ export async function exchangeDeletions(
     ${where} and coalesce(deletion_error, '') <> $3 ${returning}`;
   for (const { id, error } of deletedClaims) {
     const [row] = await (error === undefined
-      ? database.run(remove, [node, id])
-      : database.run(fail, [node, id, error]));
+      ? database.exec(remove, [node, id])
+      : database.exec(fail, [node, id, error]));
     if (row === undefined) continue;
     const key = { namespace: row.namespace as string, name: row.name as string };
     if (error === undefined) {
@@ -156,7 +156,7 @@ export async function exchangeDeletions(
     } else feed.emit(claimEvent(key, "claim.problem", `cannot be deleted on ${node}: ${error}`));
   }
   // Those that have failed are last, so that they do not hold up others.
-  const pending = await database.run(
+  const pending = await database.exec(
     `select deletion_id as id, namespace, claim from ${table}
       where node = $1 and deletion_id is not null
       order by deletion_error is not null, deleted_at limit ${DELETIONS_PER_HEARTBEAT}`,
@@ -169,7 +169,7 @@ export async function exchangeDeletions(
 export async function deletingClaims({ database }: Fleet): Promise<ReadonlyMap<string, string>> {
   const text = `select namespace, claim, node from ${database.table("claims")}
     where deletion_id is not null`;
-  const rows = await database.run(text, []);
+  const rows = await database.exec(text, []);
   return new Map(rows.map((row) => [`${row.namespace}/${row.claim}`, row.node as string]));
 }
 
@@ -179,7 +179,7 @@ async function readViews(
   values: readonly unknown[],
 ): Promise<readonly ClaimView[]> {
   const { database } = fleet;
-  const rows = await database.run(
+  const rows = await database.exec(
     `select ${selectList(CLAIM, "c")}, n.volumes_folder, n.is_ready
       from ${database.table("claims")} c left join ${database.table("nodes")} n on n.name = c.node
       where ${condition}`,
@@ -207,9 +207,9 @@ async function readViews(
 async function usersOf(
   { scheduler }: Fleet,
   namespace: string,
-  run?: Run,
+  exec?: Exec,
 ): Promise<ReadonlyMap<string, string>> {
-  const jobs = await scheduler.assignments.unfinished(namespace, run);
+  const jobs = await scheduler.assignments.unfinished(namespace, exec);
   return new Map(
     jobs.flatMap((job) => demandOf(job.work).claims.map((claim) => [claim, nameOf(job)] as const)),
   );

@@ -27,7 +27,7 @@ export async function requireNamespace(fleet: Fleet, namespace: string): Promise
   if (namespaces.has(namespace)) return;
   checkLabelName(namespace, "a namespace");
   const table = database.table("namespaces");
-  const found = await database.run(`select name from ${table} where name = $1`, [namespace]);
+  const found = await database.exec(`select name from ${table} where name = $1`, [namespace]);
   if (found.length === 0) {
     const near = await nearName(fleet, "namespace", namespace);
     const create = `create it first: mesh namespace create ${namespace}`;
@@ -49,7 +49,7 @@ export async function ensureNamespace(
   checkLabelName(name, "a namespace");
   const text = `insert into ${database.table("namespaces")} (name, created_at) values ($1, $2)
     on conflict do nothing returning name`;
-  return (await database.run(text, [name, scheduler.now()])).length > 0;
+  return (await database.exec(text, [name, scheduler.now()])).length > 0;
 }
 
 export async function listNamespaces(
@@ -59,5 +59,5 @@ export async function listNamespaces(
 ): Promise<readonly string[]> {
   const namespaces = database.table("namespaces");
   const text = `select name from ${namespaces} where name > $1 order by name limit $2`;
-  return (await database.run(text, [after, limit])).map(({ name }) => name as string);
+  return (await database.exec(text, [after, limit])).map(({ name }) => name as string);
 }

@@ -1,7 +1,7 @@
 // Who has applied each Job and module. Several owners may have the same one. The owner of a CronJob
 // is stored with its schedule.
 
-import type { Run } from "@mesh/scheduler/control-plane";
+import type { Exec } from "@mesh/scheduler/control-plane";
 import type { Fleet } from "../model/fleet.ts";
 
 /** A Job or module in an owner's files. */
@@ -29,27 +29,27 @@ function statements({ database }: Fleet) {
 }
 
 export async function listOwned(fleet: Fleet): Promise<readonly Owned[]> {
-  return (await fleet.database.run(statements(fleet).list, [])) as unknown as readonly Owned[];
+  return (await fleet.database.exec(statements(fleet).list, [])) as unknown as readonly Owned[];
 }
 
 export async function saveOwned(
   fleet: Fleet,
   { owner, namespace, kind, name, id }: Owned,
-  run: Run = fleet.database.run,
+  exec: Exec = fleet.database.exec,
 ): Promise<void> {
   const sql = statements(fleet);
-  if (kind === "Module") await run(sql.deleteElsewhere, [owner, namespace, name]);
-  await run(sql.save, [owner, namespace, kind, name, id]);
+  if (kind === "Module") await exec(sql.deleteElsewhere, [owner, namespace, name]);
+  await exec(sql.save, [owner, namespace, kind, name, id]);
 }
 
 export async function forgetOwned(
   fleet: Fleet,
   { owner, namespace, kind, name }: Owned,
 ): Promise<void> {
-  await fleet.database.run(statements(fleet).delete, [owner, namespace, kind, name]);
+  await fleet.database.exec(statements(fleet).delete, [owner, namespace, kind, name]);
 }
 
 /** Forgets the owners of a deleted module, so that they cannot prune a later one of its name. */
-export async function forgetModuleOwners(fleet: Fleet, name: string, run: Run): Promise<void> {
-  await run(statements(fleet).deleteOfModule, [name]);
+export async function forgetModuleOwners(fleet: Fleet, name: string, exec: Exec): Promise<void> {
+  await exec(statements(fleet).deleteOfModule, [name]);
 }

@@ -47,7 +47,7 @@ export async function readSecrets(
   const items = [...new Map(secrets.map((one) => [`${one.namespace}/${one.name}`, one])).values()];
   const text = `select s.namespace, s.name, s.key, s.value from ${database.rows(SECRET)} i
     join ${database.table("secrets")} s on s.namespace = i."namespace" and s.name = i."name"`;
-  const rows = items.length === 0 ? [] : await database.run(text, [{ columns: SECRET, items }]);
+  const rows = items.length === 0 ? [] : await database.exec(text, [{ columns: SECRET, items }]);
   const known = new Map(
     rows.map(({ namespace, name, key, value }) => [`${namespace}/${name}/${key}`, value as string]),
   );
@@ -125,12 +125,12 @@ export async function writeSecret(
   const { database, scheduler } = fleet;
   const { name, values, keepOthers } = given;
   const secrets = database.table("secrets");
-  await database.transact(async (run) => {
+  await database.transact(async (exec) => {
     if (!keepOthers) {
-      await run(`delete from ${secrets} where namespace = $1 and name = $2`, [namespace, name]);
+      await exec(`delete from ${secrets} where namespace = $1 and name = $2`, [namespace, name]);
     }
     for (const [key, value] of Object.entries(values)) {
-      await run(
+      await exec(
         `insert into ${secrets} (namespace, name, key, value, updated_at)
           values ($1, $2, $3, $4, $5)
           on conflict (namespace, name, key)
@@ -152,7 +152,7 @@ export async function deleteSecret(
   { name, key }: { readonly name: string; readonly key?: string | undefined },
 ): Promise<void> {
   await requireNamespace(fleet, namespace);
-  const deleted = await fleet.database.run(
+  const deleted = await fleet.database.exec(
     `delete from ${fleet.database.table("secrets")} where namespace = $1 and name = $2
       ${key === undefined ? "" : "and key = $3"} returning name`,
     [namespace, name, ...(key === undefined ? [] : [key])],
@@ -186,7 +186,7 @@ export async function listSecrets(
   query: PageQuery,
 ): Promise<Page<SecretView>> {
   await requireNamespace(fleet, namespace);
-  const rows = await fleet.database.run(
+  const rows = await fleet.database.exec(
     `select name, key, updated_at as "updatedAt" from ${fleet.database.table("secrets")}
       where namespace = $1 and (name, key) > ($2, $3) order by name, key limit $4`,
     [namespace, ...(SECRETS.after(query) ?? ["", ""]), query.limit + 1],

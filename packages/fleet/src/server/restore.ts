@@ -71,7 +71,7 @@ export async function restoreState(
 async function refuseWhileServersRun({ connection }: ControlPlane): Promise<void> {
   const query = `select 1 as found from pg_stat_activity
     where application_name = $1 and datname = current_database() limit 1`;
-  if ((await connection.run(query, [SERVER_NAME])).length === 0) return;
+  if ((await connection.exec(query, [SERVER_NAME])).length === 0) return;
   const text = "a server uses the database";
   throw new StartError("database.in-use", text, "stop all servers, and run this again");
 }
@@ -131,13 +131,13 @@ async function lockFolder(dataDir: string) {
 async function check(copy: string, backup: string): Promise<void> {
   const scheduler = createControlPlane({ store: sqliteStore(copy) });
   const findDamage = async (): Promise<string | undefined> => {
-    const { run } = scheduler.connection;
-    const [health] = await run("select quick_check as found from pragma_quick_check limit 1", []);
+    const { exec } = scheduler.connection;
+    const [health] = await exec("select quick_check as found from pragma_quick_check limit 1", []);
     if (health?.found !== "ok") return `: ${health?.found}`;
     const migrations = "select name from sqlite_master where name = 'kysely_migration'";
     const steps = "select name from sqlite_master where name = 'mesh_fleet_steps'";
-    if ((await run(steps, [])).length > 0) return undefined;
-    if ((await run(migrations, [])).length === 0) return "";
+    if ((await exec(steps, [])).length > 0) return undefined;
+    if ((await exec(migrations, [])).length === 0) return "";
     const source = "a server.db of preview 1 (docs/upgrade.md)";
     return `: if it is ${source}, put it in an empty data folder as server.db`;
   };

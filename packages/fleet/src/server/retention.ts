@@ -48,7 +48,7 @@ async function pruneContainerRuns(fleet: Fleet): Promise<boolean> {
   const idOf = (row: Row | LatestContainerRun): string =>
     `${row.node} ${row.module} ${row.container} ${row.key}`;
   const kept = new Set((await latestContainerRuns(fleet)).map(idOf));
-  const old = await database.run(
+  const old = await database.exec(
     `select node, module, container, key from ${table} where at < $1 order by at limit $2`,
     [scheduler.now() - scheduler.ledgerRetentionMs, PAGE + kept.size],
   );
@@ -56,7 +56,7 @@ async function pruneContainerRuns(fleet: Fleet): Promise<boolean> {
   if (items.length === 0) return false;
   const text = `delete from ${table} where (node, module, container, key) in
     (select i."node", i."module", i."container", i."key" from ${database.rows(RUN_KEY)} i)`;
-  await database.transact((run) => run(text, [{ columns: RUN_KEY, items }]));
+  await database.transact((exec) => exec(text, [{ columns: RUN_KEY, items }]));
   return items.length >= PAGE;
 }
 

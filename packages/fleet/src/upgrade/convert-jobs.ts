@@ -3,7 +3,7 @@ import type { ScheduleState } from "@mesh/concurrency";
 import { parseQuantity } from "@mesh/declaration";
 import { type JobSpec, type JobState, parseJobState, type Task } from "@mesh/jobs";
 import type { JobTemplate } from "@mesh/scheduler";
-import type { ImportedJob, ImportOperations, RunFacts } from "@mesh/scheduler/control-plane";
+import type { ImportedJob, ImportOperations, JobFacts } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";
 import { readBatches } from "./format1-file.ts";
 
@@ -139,7 +139,7 @@ function taskOf({ task_json, message }: TaskRow): Task {
   return { ...task, message: message.slice(0, read) };
 }
 
-function runFacts({ id: uid, origin, occurrence_at, created_at, schedule_json }: JobRow): RunFacts {
+function runFacts({ id: uid, origin, occurrence_at, created_at, schedule_json }: JobRow): JobFacts {
   if (origin === null) return { uid };
   const spec = readStored<ScheduleState | null>(schedule_json ?? undefined, null)?.spec;
   const { successfulJobsHistoryLimit: succeeded, failedJobsHistoryLimit: failed } = spec ?? {};

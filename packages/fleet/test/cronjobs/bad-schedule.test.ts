@@ -19,14 +19,14 @@ async function spoil(
   change: (row: { schedule: string; template: string }) => { schedule?: string; template?: string },
 ): Promise<void> {
   const schedules = database.table("schedules");
-  const [row] = await database.run(
+  const [row] = await database.exec(
     `select state as schedule, template from ${schedules} where name = $1`,
     [name],
   );
   const before = row as { schedule: string; template: string };
   const { schedule, template } = { ...before, ...change(before) };
   const text = `update ${schedules} set state = $1, template = $2 where name = $3`;
-  await database.run(text, [schedule, template, name]);
+  await database.exec(text, [schedule, template, name]);
 }
 
 describe("one bad schedule never stops another (D1)", () => {

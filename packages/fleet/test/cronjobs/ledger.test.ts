@@ -21,10 +21,10 @@ describe("the ledger (S2)", () => {
   /** The checkpoint as before anything was decided, as if it had been lost. */
   async function loseCheckpoint({ database }: Bench): Promise<void> {
     const schedules = database.table("schedules");
-    const [row] = await database.run(`select state from ${schedules}`, []);
+    const [row] = await database.exec(`select state from ${schedules}`, []);
     const { lastScheduleAt: _, ...state } = JSON.parse(row?.state as string);
     const text = `update ${schedules} set state = $1, base_at = $2`;
-    await database.run(text, [JSON.stringify(state), NOON]);
+    await database.exec(text, [JSON.stringify(state), NOON]);
   }
 
   it("the name is free once the run has ended; the ledger keeps it from a second one", async () => {
@@ -45,7 +45,7 @@ describe("the ledger (S2)", () => {
     expect(await created(bench)).toEqual([NOON + MINUTE]);
     expect(await mesh.cronJob("default", "report")).not.toHaveProperty("problem");
     // Without the row nothing would stand in the way.
-    await database.run(`delete from ${database.table("ledger")}`, []);
+    await database.exec(`delete from ${database.table("ledger")}`, []);
     await loseCheckpoint(bench);
     await decideAgain(bench);
     expect((await mesh.jobs("default")).map(({ state }) => state.job.spec.name)).toEqual([name]);
@@ -122,7 +122,7 @@ describe("the ledger (S2)", () => {
     await mesh.createCronJob("default", minutely);
     const name = "report-202610131201";
     const foreign = newJob("default", { name: "foreign", image: IMAGE }, NOON);
-    await fleet.scheduler.jobs.insert({ ...foreign, id: name, run: undefined });
+    await fleet.scheduler.jobs.insert({ ...foreign, id: name, facts: undefined });
     await bench.advance(MINUTE);
     expect(await created(bench)).toEqual([]);
     const held = (await mesh.events({ after: 0 })).filter(({ type }) => type === "run.held");

@@ -4,7 +4,7 @@ import { IMAGE, MINUTE, withHost } from "../support/harness.ts";
 it("a damaged row of what is only shown hides no other from its list", async () => {
   const bench = await withHost();
   const { mesh, host } = bench;
-  const { run, table } = bench.database;
+  const { exec, table } = bench.database;
   await mesh.createCronJob("default", {
     kind: "CronJob",
     name: "s",
@@ -23,10 +23,10 @@ it("a damaged row of what is only shown hides no other from its list", async () 
     decisions: ["evidence"],
     container_runs: ["record"],
   })) {
-    for (const column of columns) await run(`update ${table(name)} set ${column} = '{'`, []);
+    for (const column of columns) await exec(`update ${table(name)} set ${column} = '{'`, []);
   }
   await bench.advance(MINUTE);
-  await run(`update ${table("jobs")} set history = '{' where id = 's-202610131201'`, []);
+  await exec(`update ${table("jobs")} set history = '{' where id = 's-202610131201'`, []);
   await host.join();
   await host.beat();
   expect((await mesh.node("a")).status?.current).toBe(true);

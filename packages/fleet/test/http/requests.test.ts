@@ -216,8 +216,8 @@ describe("events", () => {
 
   it("only the newest are kept, and so many rows at most are removed at a time", async () => {
     const { fleet, mesh } = await startBench();
-    const { run, table } = fleet.database;
-    await run(
+    const { exec, table } = fleet.database;
+    await exec(
       `with recursive n(i) as (select 1 union all select i + 1 from n where i < 106000)
         insert into ${table("events")} (at, type, kind, name, message)
         select 0, 'x', 'node', 'a', 'x' from n`,

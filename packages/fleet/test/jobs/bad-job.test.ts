@@ -11,7 +11,7 @@ import {
 
 /** Changes a stored row by hand, as a faulty tool or a newer version might have left it. */
 async function spoil({ database }: Bench, name: string): Promise<void> {
-  await database.run(
+  await database.exec(
     `update ${database.table("jobs")} set history = '{}', claimed_at = null where id = $1`,
     [name],
   );

@@ -74,10 +74,10 @@ describe("a silent node (S4)", () => {
       ...store,
       database: {
         ...database,
-        run: (text, values) =>
+        exec: (text, values) =>
           isFailing && refused.test(text)
             ? Promise.reject(new Error("no"))
-            : database.run(text, values),
+            : database.exec(text, values),
       },
     });
     const bench = await running({ watch });

@@ -123,7 +123,7 @@ describe("joining (S5)", () => {
     const bench = await secured();
     const { token } = await bench.as().join({ node: "a", joinToken: await bench.invite() });
     const { database } = bench.fleet;
-    const rows = await database.run(`select * from ${database.table("tokens")}`, []);
+    const rows = await database.exec(`select * from ${database.table("tokens")}`, []);
     expect(rows).toHaveLength(2);
     expect(JSON.stringify(rows)).not.toMatch(/mesh-(join|node)-/);
     expect(token).toMatch(/^mesh-node-/);

@@ -129,9 +129,9 @@ describe("webhook delivery", () => {
   ])("a failure to send a notice about %j is a %s event", async (about, kind, name) => {
     const { bench, inbox } = await setUp();
     inbox.status = 500;
-    const { run, table } = bench.fleet.database;
+    const { exec, table } = bench.fleet.database;
     const notice = { id: "1", type: "failed", message: "m", namespace: "", schedule: "", ...about };
-    await run(
+    await exec(
       `insert into ${table("messages")} (receiver, schedule_uid, next_at, tries, count, notice)
         select name, 'key', 0, 0, 1, $1 from ${table("receivers")}`,
       [JSON.stringify(notice)],

@@ -94,7 +94,7 @@ it.each<[Options, Options, string[]]>([
 it("a receiver that 0.5.0 stored without node-recovered hears of the return", async () => {
   const { silence, work, database, heard } = await start({});
   const wants = JSON.stringify({ on: KINDS.filter((kind) => kind !== "node-recovered") });
-  await database().run(`update ${database().table("receivers")} set wants = $1`, [wants]);
+  await database().exec(`update ${database().table("receivers")} set wants = $1`, [wants]);
   await silence(2 * MINUTE);
   await work(2 * MINUTE);
   expect(heard()).toEqual(["unreachable", "back"]);

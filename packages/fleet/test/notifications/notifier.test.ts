@@ -191,9 +191,9 @@ describe("which notifications are sent (S9)", () => {
     const bench = await watched({}, { timezone: "Europe/Berlin" });
     const { database } = bench;
     const schedules = database.table("schedules");
-    const [row] = await database.run(`select state from ${schedules}`, []);
+    const [row] = await database.exec(`select state from ${schedules}`, []);
     const state = String(row?.state).replace("Europe/Berlin", "Europe/Atlantis");
-    await database.run(`update ${schedules} set state = $1`, [state]);
+    await database.exec(`update ${schedules} set state = $1`, [state]);
     await skipWith(bench, bench.host, MINUTE);
     expect(bench.inbox.got.map(({ reason }) => reason)).toEqual([
       expect.stringContaining("Europe/Atlantis"),
@@ -298,7 +298,7 @@ describe("a notification is sent until it is accepted (S9)", () => {
     await runOnce(bench, 1);
     const { database } = bench;
     for (const table of ["happenings", "alerts", "messages"]) {
-      expect(await database.run(`select * from ${database.table(table)}`, [])).toEqual([]);
+      expect(await database.exec(`select * from ${database.table(table)}`, [])).toEqual([]);
     }
   });
 });

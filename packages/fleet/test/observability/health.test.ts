@@ -54,7 +54,7 @@ describe("the health of a server (S9)", () => {
     const bench = await startBench();
     const writes = async () => {
       const probes = bench.fleet.database.table("probes");
-      const [row] = await bench.fleet.database.run(`select at from ${probes}`, []);
+      const [row] = await bench.fleet.database.exec(`select at from ${probes}`, []);
       return row?.at;
     };
     expect(await bench.mesh.health()).toMatchObject({ lastWriteAt: NOON });
@@ -100,13 +100,13 @@ describe("a state that is not as it should be (S9)", () => {
   /** Lets the database have no more pages, and the probe need some. */
   async function fillDisk({ database }: Fleet): Promise<void> {
     const probes = database.table("probes");
-    await database.run("create table filler (bytes blob)", []);
-    await database.run(
+    await database.exec("create table filler (bytes blob)", []);
+    await database.exec(
       `create trigger grows before insert on ${probes}
        begin insert into filler values (randomblob(100000)); end`,
       [],
     );
-    await database.run("pragma max_page_count = 1", []);
+    await database.exec("pragma max_page_count = 1", []);
   }
 
   it("a full disk is named, and is well again once there is room", async () => {
@@ -119,7 +119,7 @@ describe("a state that is not as it should be (S9)", () => {
     expect((await fleet.health.read()).problems).toEqual([
       "the database is not writable: SQLite: database or disk is full; free disk space: nothing was stored",
     ]);
-    await fleet.database.run("pragma max_page_count = 1000000", []);
+    await fleet.database.exec("pragma max_page_count = 1000000", []);
     pass(SECOND);
     expect(await fleet.health.read()).toMatchObject({ status: "ok", problems: [] });
   });

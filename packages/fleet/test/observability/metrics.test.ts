@@ -142,7 +142,7 @@ describe("Prometheus metrics (S9)", () => {
 
   it("a database that cannot be used leaves the metrics that need none", async () => {
     const bench = await busy();
-    await bench.fleet.database.run(`drop table ${bench.fleet.database.table("probes")}`, []);
+    await bench.fleet.database.exec(`drop table ${bench.fleet.database.table("probes")}`, []);
     bench.clock.pass(MINUTE);
     const text = await scrape(bench);
     expect(text).toContain("mesh_health_problems 1");

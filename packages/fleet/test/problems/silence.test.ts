@@ -33,7 +33,7 @@ it("the latest run outlasts every retention period, until a later one has finish
     await host.beat();
     await pruner(bench.fleet)();
     const tables = ["jobs", "ledger", "decisions", "output"];
-    const rows = tables.map((name) => database.run(`select 1 from ${database.table(name)}`, []));
+    const rows = tables.map((name) => database.exec(`select 1 from ${database.table(name)}`, []));
     return (await Promise.all(rows)).map(({ length }) => length);
   };
   await host.report(bench.task, { status: "stopped", exitCode: 3 }, "disk full\n");

@@ -30,6 +30,6 @@ export async function runOf(bench: Bench, at: number): Promise<ScheduledRunView>
 
 /** Makes the schedule be evaluated again, as any wake-up does. */
 export async function decideAgain({ database, settle }: Bench): Promise<void> {
-  await database.run(`update ${database.table("schedules")} set wake_at = 0`, []);
+  await database.exec(`update ${database.table("schedules")} set wake_at = 0`, []);
   await settle();
 }

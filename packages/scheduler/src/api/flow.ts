@@ -115,7 +115,7 @@ function scopeOf(call: "pauseWork" | "resumeWork", work: string, options: WorkSc
     const rule = "a handler is paused in all namespaces";
     throw typeError("invalidArgument", `${rule}: remove namespace, or add a group`);
   }
-  return { work, groupKey: groupKeyOf(namespaceOf(options), options.group) };
+  return { queue: work, groupKey: groupKeyOf(namespaceOf(options), options.group) };
 }
 
 /** The pause is stored all the same, because it may be meant for a handler of the next deploy. */

@@ -129,7 +129,7 @@ export function jobCalls<W extends WorkByName>(
       const refreshing = runtime.definitions?.refresh([job?.work], transaction);
       if (refreshing) await refreshing;
       const record = keepingId(options, job, 0, (own) =>
-        newJob(runtime, own, namespaceOf(options)),
+        recordOfNewJob(runtime, own, namespaceOf(options)),
       );
       const checking = checkStoredInput(runtime, record.work, record.spec);
       if (checking) await checking;
@@ -151,7 +151,7 @@ export function jobCalls<W extends WorkByName>(
       const refreshing = runtime.definitions?.refresh([...works], transaction);
       if (refreshing) await refreshing;
       const records = recordsOfJobs(jobs, (job, index) =>
-        keepingId(options, job, index, (own) => newJob(runtime, own, namespace)),
+        keepingId(options, job, index, (own) => recordOfNewJob(runtime, own, namespace)),
       );
       for (const [index, record] of records.entries()) {
         const checking = checkStoredInput(runtime, record.work, record.spec, index);
@@ -337,11 +337,11 @@ export function manageCalls(
 }
 
 /** A caller's id can be reused once its Job is removed, so such a Job also gets a uid. */
-function newJob(runtime: Runtime, job: EnqueuedJob, namespace: string): JobRecord {
+function recordOfNewJob(runtime: Runtime, job: EnqueuedJob, namespace: string): JobRecord {
   return recordOfJob(runtime, job, namespace, job?.id === undefined ? undefined : runtime.newId());
 }
 
-/** Creates the record of a request, with the id that it had in an earlier try of its call. */
+/** Creates the record of a new Job, with the id that it had in an earlier try of its call. */
 function keepingId(
   options: object | undefined,
   job: EnqueuedJob,
@@ -349,15 +349,15 @@ function keepingId(
   create: (job: EnqueuedJob) => JobRecord,
 ): JobRecord {
   const ids = (options as Repeatable | undefined)?.[EARLIER_IDS];
-  // A debounced request takes no id, and its key already merges it with an earlier try.
+  // A debounced Job takes no id, and its key already merges it with an earlier try.
   const id = job?.debounce === undefined ? ids?.[index] : undefined;
   const record = create(id === undefined ? job : { ...job, id });
   if (ids !== undefined) ids[index] = record.id;
   return record;
 }
 
-function viewOf(request: JobRecord, { record, isNew }: Enqueued): JobView {
-  checkSameWork(request, record);
+function viewOf(newJob: JobRecord, { record, isNew }: Enqueued): JobView {
+  checkSameWork(newJob, record);
   const { id, namespace, work, status } = record;
   return { id, namespace, work, status: status as JobView["status"], isNew };
 }

@@ -100,7 +100,7 @@ export function queueCalls(ready: () => Promise<Runtime>): QueueCalls {
       checkIsQueue(queue, queueDirectory(await knownRecords(runtime)));
       const records = await (groupKey === undefined
         ? flow.listGroupLimits(queue, cursor, limit + 1)
-        : flow.groupLimits([{ work: queue, groupKey }]));
+        : flow.groupLimits([{ queue: queue, groupKey }]));
       const last = records.length > limit ? records[limit - 1] : undefined;
       const items = records.slice(0, limit).map(itemOf);
       return { items, ...(last && { cursor: groupPathOf(last.groupKey) }) };
@@ -135,7 +135,7 @@ async function setGroupLimits(
     checkLimits(subject, { ...limits, ordered });
     if (Object.keys(patchOf(limits)).length === 0) return;
   }
-  await store.flow.saveGroupLimits({ work: queue, groupKey }, limits as GroupLimitChanges | null);
+  await store.flow.saveGroupLimits({ queue: queue, groupKey }, limits as GroupLimitChanges | null);
   const change = limits ? `changed with ${JSON.stringify(limits)}` : "reset to those of the queue";
   const message = `the limits of ${subject} were ${change}`;
   emit({ type: "work.changed", at: store.now(), work: queue, message });

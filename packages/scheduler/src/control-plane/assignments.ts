@@ -1,9 +1,9 @@
 import type { Instant } from "@mesh/input";
 import { readJobs, wakeJobs } from "../jobs/maintenance.ts";
-import type { JobKey, JobRecord, WaitingWork } from "../model/records.ts";
+import type { JobKey, JobRecord, QueuedWork } from "../model/records.ts";
 import { withoutClaim } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { Run } from "../stores/database.ts";
+import type { Exec } from "../stores/database.ts";
 import type { JobTransition, StoredJob } from "./jobs.ts";
 import type { PlacedWork, RemoteJobs } from "./remote-jobs.ts";
 import { type ControlPlaneSql, valueRows } from "./statements.ts";
@@ -11,7 +11,7 @@ import { type ControlPlaneSql, valueRows } from "./statements.ts";
 /** Assigns Jobs to remote workers. An assignment has no lease: the server watches its workers. */
 export interface AssignmentOperations {
   /** Lists each kind of work that has unassigned Jobs, with the earliest due time. */
-  backlog(): Promise<readonly WaitingWork[]>;
+  backlog(): Promise<readonly QueuedWork[]>;
   /** Lists the unassigned Jobs of one kind that are due by `until`, oldest first. */
   listDue(
     work: string,
@@ -44,11 +44,11 @@ export interface AssignmentOperations {
   count(workers: readonly string[]): Promise<readonly PlacedWork[]>;
   /**
    * Lists at least one Job for each kind of work that has Jobs which have not ended, or which a
-   * worker must still stop. Pass `run` in a transaction.
+   * worker must still stop. Pass `exec` in a transaction.
    */
-  unfinished(namespace: string, run?: Run): Promise<readonly Pick<StoredJob, "id" | "work">[]>;
-  /** Maps each of these workers that has Jobs to the id of one. Pass `run` in a transaction. */
-  busyWorkers(workers: readonly string[], run?: Run): Promise<ReadonlyMap<string, string>>;
+  unfinished(namespace: string, exec?: Exec): Promise<readonly Pick<StoredJob, "id" | "work">[]>;
+  /** Maps each of these workers that has Jobs to the id of one. Pass `exec` in a transaction. */
+  busyWorkers(workers: readonly string[], exec?: Exec): Promise<ReadonlyMap<string, string>>;
 }
 
 /** An unassigned Job, since when it is due, and the name of its schedule. */
@@ -64,7 +64,7 @@ export function assignmentOperations(
 ): AssignmentOperations {
   const { store } = runtime;
   return {
-    backlog: () => store.waitingWorks(),
+    backlog: () => store.queuedWorks(),
     listDue: (work, { until, limit }) => sql.query(sql.dueJobs, [work, until, limit]),
     async countDue(works, { until, limit }) {
       if (works.length === 0) return [];
@@ -92,13 +92,13 @@ export function assignmentOperations(
     listStopping: (worker) => remote.list(worker, "stopping"),
     readStates: (jobs) => readJobs(runtime, jobs, withoutClaim),
     count: remote.count,
-    unfinished: (namespace, run) => sql.query(sql.unfinishedJobs, [namespace], run),
-    async busyWorkers(workers, run) {
+    unfinished: (namespace, exec) => sql.query(sql.unfinishedJobs, [namespace], exec),
+    async busyWorkers(workers, exec) {
       if (workers.length === 0) return new Map();
       const rows = await sql.query<{ worker: string; id: string | null }>(
         sql.anyJobOfWorkers,
         [valueRows(workers)],
-        run,
+        exec,
       );
       return new Map(rows.flatMap(({ worker, id }) => (id === null ? [] : [[worker, id]])));
     },

@@ -1,4 +1,4 @@
-import type { Columns, Database, Run } from "../stores/database.ts";
+import type { Columns, Database, Exec } from "../stores/database.ts";
 import type { Topic } from "../stores/notifications.ts";
 import { postgresTarget } from "../stores/postgres/migrations/script.ts";
 import { type MigrationTarget, migrate, needsMigration } from "../stores/sql/migrate.ts";
@@ -15,9 +15,9 @@ export interface Connection<Table extends string = string> {
    */
   readonly rows: (columns: Columns) => string;
   /** Runs and commits one statement. */
-  readonly run: Run;
-  /** Runs `work` in a transaction, and again after a conflict. */
-  transact<T>(work: (run: Run) => Promise<T>): Promise<T>;
+  readonly exec: Exec;
+  /** Runs `body` in a transaction, and again after a conflict. */
+  transact<T>(body: (exec: Exec) => Promise<T>): Promise<T>;
   /** Notifies the subscribers in every process. */
   notify(topic: Topic): Promise<void>;
   /** Applies, in one transaction, the migrations that `versionTable` does not yet record. */
@@ -37,18 +37,18 @@ export interface MigrationContext {
 }
 
 export function connectionOf(database: Database): Connection {
-  const { isPostgres, table, rows, run, transact, notify } = database;
+  const { isPostgres, table, rows, exec, transact, notify } = database;
   return {
     isPostgres,
     table,
     rows,
-    run,
+    exec,
     transact,
     notify,
     async migrate(versionTable, migrations) {
       const target = migrationTarget(database, versionTable, migrations);
       // On PostgreSQL a migration has no timeouts, so an ordinary start does not begin one.
-      if (isPostgres && !(await needsMigration(target, run))) return;
+      if (isPostgres && !(await needsMigration(target, exec))) return;
       await transact((send) => migrate(target, send), { isMigration: true });
     },
   };
@@ -63,17 +63,17 @@ const LOCK_TIMEOUT_MS = 5_000;
 
 function migrationTarget(
   { table: of, isPostgres }: Database,
-  stepsTable: string,
+  migrationsTable: string,
   steps: readonly Migration[],
 ): MigrationTarget {
   const index = (name: string, table: string, columns: string): string =>
     `create index ${isPostgres ? name : of(name)} on ${of(table)} ${columns}`;
   const migrations = steps.map((step) => ({ statements: step({ of, index, isPostgres }) }));
-  const qualified = of(stepsTable);
-  if (!isPostgres) return sqliteTarget({ stepsTable: qualified, migrations, newer: NEWER });
+  const qualified = of(migrationsTable);
+  if (!isPostgres) return sqliteTarget({ migrationsTable: qualified, migrations, newer: NEWER });
   return postgresTarget({
     schema: qualified.slice(0, qualified.indexOf(".")).replaceAll('"', ""),
-    stepsTable,
+    migrationsTable,
     lockKey: qualified,
     lockTimeoutMs: LOCK_TIMEOUT_MS,
     migrations,

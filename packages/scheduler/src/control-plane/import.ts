@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { assignableAt, currentTask, isTerminalTask, type JobState } from "@mesh/jobs";
-import type { RunFacts } from "../model/job-state.ts";
+import type { JobFacts } from "../model/job-state.ts";
 import { inPhase, unclaimed, wakingAt } from "../model/phase.ts";
 import type { JobRecord, LedgerRecord, ScheduleRecord } from "../model/records.ts";
 import type { JobTemplate } from "../model/schedule.ts";
@@ -27,7 +27,7 @@ export interface ImportedJob
   readonly wakeAt?: Instant | undefined;
   /** Replaces the spec in `state`. */
   readonly spec: JobTemplate;
-  readonly facts: RunFacts;
+  readonly facts: JobFacts;
   /** The state, or the raw text of a damaged one: such a Job is listed, but never runs. */
   readonly state: JobState | string;
 }
@@ -63,7 +63,7 @@ function recordOf({ spec, facts, state, wakeAt, ...fields }: ImportedJob): JobRe
     version: 1,
     work: spec.work,
     spec: JSON.stringify(spec),
-    run: JSON.stringify(facts),
+    facts: JSON.stringify(facts),
   };
   if (typeof state === "string")
     return { ...record, history: state, ...unclaimed(record.status, undefined) };

@@ -4,7 +4,7 @@ import { applyDeadlines, applyRetention, type ExemptJobs } from "../jobs/mainten
 import { latestRunKeys } from "../jobs/retention.ts";
 import { sendEvents } from "../jobs/transitions.ts";
 import { earliest } from "../model/collections.ts";
-import { factsOf, newRecord, type RunFacts, readJob, type WorkState } from "../model/job-state.ts";
+import { factsOf, type JobFacts, newRecord, readJob, type WorkState } from "../model/job-state.ts";
 import * as phase from "../model/phase.ts";
 import {
   type JobKey,
@@ -94,9 +94,9 @@ export function jobOperations(
 ): JobOperations {
   const { store } = runtime;
   const load = async (keys: readonly JobKey[]) => (keys.length === 0 ? [] : store.loadJobs(keys));
-  const setFacts = async (job: StoredJob, facts: RunFacts): Promise<void> => {
+  const setFacts = async (job: StoredJob, facts: JobFacts): Promise<void> => {
     const run = JSON.stringify({ ...factsOf(job), ...facts });
-    await sql.query(sql.setJobFacts, [job.namespace, job.id, job.run ?? "", run]);
+    await sql.query(sql.setJobFacts, [job.namespace, job.id, job.facts ?? "", run]);
   };
   return {
     insert,
@@ -170,7 +170,7 @@ export type StoredJob = Pick<
   | "createdAt"
   | "worker"
   | "scheduleUid"
-  | "run"
+  | "facts"
 > &
   Position;
 

@@ -1,7 +1,7 @@
 import { interleave } from "../model/collections.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import { assignmentOf, successorOf } from "../model/writes.ts";
-import type { Columns, Rows, Run } from "../stores/database.ts";
+import type { Columns, Exec, Rows } from "../stores/database.ts";
 import { select } from "../stores/sql/builder.ts";
 import type { SqlDatabase } from "../stores/sql/dialect.ts";
 import { JOB_COLUMNS, jobOf, WORK } from "../stores/sql/job-rows.ts";
@@ -63,7 +63,7 @@ function assignmentStatements({ table, rows, forEachRow, skipLocked }: SqlDataba
 }
 
 export function remoteJobs(database: SqlDatabase): RemoteJobs {
-  const { run, now } = database;
+  const { exec, now } = database;
   const ofJobs = jobStatements(database);
   const sql = assignmentStatements(database);
   const ofWorkers = (workers: readonly string[]): readonly Rows[] => [
@@ -74,7 +74,7 @@ export function remoteJobs(database: SqlDatabase): RemoteJobs {
    * goes to the kinds that have a backlog.
    */
   const lockDue = async (
-    send: Run,
+    send: Exec,
     works: readonly string[],
     limit: number,
   ): Promise<readonly JobRecord[]> => {
@@ -103,10 +103,10 @@ export function remoteJobs(database: SqlDatabase): RemoteJobs {
       });
     },
     list: async (worker, only) =>
-      (await run(only ? sql.toStop : sql.assigned, ofWorkers([worker]))).map(jobOf),
+      (await exec(only ? sql.toStop : sql.assigned, ofWorkers([worker]))).map(jobOf),
     async count(workers) {
       if (workers.length === 0) return [];
-      return await select<PlacedWork>(run, sql.countAssigned, ofWorkers(workers));
+      return await select<PlacedWork>(exec, sql.countAssigned, ofWorkers(workers));
     },
     replace: (before, id, job) =>
       database.transact(async (send) => {

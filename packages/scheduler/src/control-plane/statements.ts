@@ -1,4 +1,4 @@
-import type { Columns, Database, Run } from "../stores/database.ts";
+import type { Columns, Database, Exec } from "../stores/database.ts";
 import { EVIDENCE, insert, LEDGER, SCHEDULE, select } from "../stores/sql/builder.ts";
 import type { SqlDialect } from "../stores/sql/dialect.ts";
 import { latestRunConditions } from "../stores/sql/latest-runs.ts";
@@ -24,8 +24,8 @@ export function controlPlaneSql(database: Database) {
     ...jobStatements(dialect),
     ...scheduleStatements(dialect),
     ...historyStatements(dialect),
-    query: <T>(text: string, values: readonly unknown[], run: Run = database.run) =>
-      select<T>(run, text, values),
+    query: <T>(text: string, values: readonly unknown[], exec: Exec = database.exec) =>
+      select<T>(exec, text, values),
   };
 }
 

@@ -235,8 +235,8 @@ function stepsOf({ uid = "", from, to, steps = "200" }: Query, now: Instant) {
       `steps and schedules together allow ${MAX_MARKS} marks: ask for fewer`,
     );
   }
-  const stepMs = Math.ceil((span.to - span.from) / count);
-  return [uids, { ...span, stepMs }] as const;
+  const bucketMs = Math.ceil((span.to - span.from) / count);
+  return [uids, { ...span, bucketMs }] as const;
 }
 
 /** Handles an authorized request whose path contains `api/`. */

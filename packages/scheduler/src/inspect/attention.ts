@@ -6,7 +6,7 @@ import { lastErrorOf, withoutKey } from "../jobs/error-pattern.ts";
 import { sumOf } from "../model/collections.ts";
 import { storedState } from "../model/job-state.ts";
 import { isRemote, leaseExpiredAt, nodeOf } from "../model/phase.ts";
-import type { WaitingWork } from "../model/records.ts";
+import type { QueuedWork } from "../model/records.ts";
 import {
   byKeyText,
   type JobKey,
@@ -19,7 +19,7 @@ import { runKeysOf } from "../model/schedule.ts";
 import { waitingSince } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { blockingOverrun, describeOverrun } from "../schedules/overrun.ts";
-import type { ListedRun, RunCount, Steps } from "../stores/listing.ts";
+import type { ListedRun, RunCount, Buckets } from "../stores/listing.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { cached } from "./cache.ts";
 import { type DependentsOf, readDependents } from "./dependents.ts";
@@ -46,10 +46,7 @@ const DAY = 86_400_000;
 const SHOWN = 1_000;
 
 /** Finds further items among the handlers that have pending Jobs. */
-type FindMore = (
-  runtime: Runtime,
-  waiting: readonly WaitingWork[],
-) => Promise<readonly Attention[]>;
+type FindMore = (runtime: Runtime, waiting: readonly QueuedWork[]) => Promise<readonly Attention[]>;
 
 /** Unresolved failures, missed occurrences, refused Jobs, and overdue or invalid schedules. */
 export const attentionOf = (
@@ -100,7 +97,7 @@ async function findAttention(
     return { kind: "problem", namespace, ...names, work: "", ...when, message: problem };
   });
   // A control plane, which has no definitions, reports its own waiting Jobs.
-  const waiting = runtime.definitions && (await store.waitingWorks());
+  const waiting = runtime.definitions && (await store.queuedWorks());
   const ofQueue = waiting
     ? [
         ...(await findMore(runtime, waiting)),
@@ -279,7 +276,7 @@ const DRAWN = 60;
 export const stripsOf = (
   runtime: Runtime,
   uids: readonly string[],
-  steps: Steps,
+  steps: Buckets,
   naming: Naming = PLAIN,
 ): Promise<Strips> =>
   cached(runtime, JSON.stringify([uids, steps]), () => findStrips(runtime, uids, steps, naming));
@@ -290,7 +287,7 @@ const COUNT_BATCH = 4;
 async function findStrips(
   runtime: Runtime,
   uids: readonly string[],
-  steps: Steps,
+  steps: Buckets,
   naming: Naming,
 ): Promise<Strips> {
   const { store } = runtime;

@@ -46,7 +46,7 @@ export function largeStepReader(
     const times = values.flatMap(({ value, at }) => (value === null ? at : []));
     if (times.length === 0) return [];
     // The times change whenever the Job stores another large step.
-    const key = JSON.stringify([keyText(job), job.createdAt, job.run, times.sort()]);
+    const key = JSON.stringify([keyText(job), job.createdAt, job.facts, times.sort()]);
     const known = cache.get(key);
     if (known !== undefined) return known;
     const steps = (await store.jobData.read(job, "step")).filter(isLargeEntry);

@@ -4,7 +4,7 @@ import type { Instant } from "@mesh/input";
 import { type Mark, overdueSince } from "@mesh/views";
 import { stateOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { DueSchedule, Steps } from "../stores/listing.ts";
+import type { Buckets, DueSchedule } from "../stores/listing.ts";
 import { cached } from "./cache.ts";
 
 // Schedules with an occurrence that no scheduler has decided. The ledger has no row for those, so
@@ -37,11 +37,13 @@ export const overdueOf = (
 export async function overdueMarks(
   runtime: Runtime,
   uids: readonly string[],
-  steps: Steps,
+  buckets: Buckets,
 ): Promise<ReadonlyMap<string, readonly Mark[]>> {
   const records = isWatched(runtime) ? await runtime.store.loadSchedules(uids) : [];
   const overdue = await selectOverdue(runtime, records);
-  return new Map(overdue.map(({ schedule }) => [schedule.uid, marksOf(runtime, schedule, steps)]));
+  return new Map(
+    overdue.map(({ schedule }) => [schedule.uid, marksOf(runtime, schedule, buckets)]),
+  );
 }
 
 /** Whether the schedule is overdue, and `at`, if given, is one of its undecided occurrences. */
@@ -52,7 +54,7 @@ export async function isOverdueAt(
 ): Promise<boolean> {
   if ((await selectOverdue(runtime, [schedule])).length === 0) return false;
   return (
-    at === undefined || marksOf(runtime, schedule, { from: at, to: at + 1, stepMs: 1 }).length > 0
+    at === undefined || marksOf(runtime, schedule, { from: at, to: at + 1, bucketMs: 1 }).length > 0
   );
 }
 
@@ -101,11 +103,14 @@ function dueAtOf({ zones }: Runtime, schedule: DueSchedule): Instant | undefined
   }
 }
 
-/** One mark for each step. If occurrences are left uncounted, the last mark spans them. */
-function marksOf(runtime: Runtime, schedule: DueSchedule, steps: Steps): readonly Mark[] {
-  const { counted, lastAt } = undecidedIn(runtime, schedule, steps);
-  const byStep = Map.groupBy(counted, (at) => `${Math.floor((at - steps.from) / steps.stepMs)}`);
-  return Array.from(byStep.values(), (own): Mark => {
+/** One mark for each bucket. If occurrences are left uncounted, the last mark spans them. */
+function marksOf(runtime: Runtime, schedule: DueSchedule, buckets: Buckets): readonly Mark[] {
+  const { counted, lastAt } = undecidedIn(runtime, schedule, buckets);
+  const byBucket = Map.groupBy(
+    counted,
+    (at) => `${Math.floor((at - buckets.from) / buckets.bucketMs)}`,
+  );
+  return Array.from(byBucket.values(), (own): Mark => {
     const [first, last] = [own[0], own.at(-1)] as [Instant, Instant];
     const isCutOff = last === counted.at(-1) && last !== lastAt;
     return {
@@ -124,7 +129,7 @@ function marksOf(runtime: Runtime, schedule: DueSchedule, steps: Steps): readonl
 function undecidedIn(
   { store, zones }: Runtime,
   schedule: DueSchedule,
-  { from, to }: Steps,
+  { from, to }: Buckets,
 ): { readonly counted: readonly Instant[]; readonly lastAt: Instant } {
   try {
     const state = stateOf(schedule);

@@ -1,7 +1,7 @@
 import { isPersistent } from "@mesh/jobs/internal";
 import type { Attention } from "@mesh/views";
 import { refusalsOf } from "../model/job-state.ts";
-import type { WaitingWork } from "../model/records.ts";
+import type { QueuedWork } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { isoText } from "./job-page.ts";
 import { countRequeued } from "./requeued.ts";
@@ -12,7 +12,7 @@ const MAX_EXAMINED = 2_000;
 /** The queued Jobs that keep throwing `RateLimitError`: one item for each handler and namespace. */
 export async function findRefusedJobs(
   { store }: Runtime,
-  waiting: readonly WaitingWork[],
+  waiting: readonly QueuedWork[],
 ): Promise<Attention[]> {
   const works = waiting.map(({ work }) => work);
   const counts = await countRequeued(store.monitor, works, MAX_EXAMINED);

@@ -18,7 +18,7 @@ const SUFFIXES = /(?: \(key [\w-]{16}\))?(?: \((children|message)\))?$/;
 const CUT_HASH = / \(key [\w-]{0,16}(?:\)(?: \(?[a-z]*)?)?$/;
 
 /** A finished step, a received message, a timeout, or the creation of children. */
-export interface StoredCall {
+export interface StoredOperation {
   readonly kind: "step" | "message" | "children";
   /** As it is stored. */
   readonly name: string;
@@ -29,10 +29,10 @@ export interface StoredCall {
 }
 
 /** The handler's own calls, oldest first. */
-export function callsOf(entries: readonly JobDataEntry[]): readonly StoredCall[] {
+export function callsOf(entries: readonly JobDataEntry[]): readonly StoredOperation[] {
   return entries
     .filter(({ kind, name }) => kind === "step" && !BOOKKEEPING.test(name))
-    .map(({ name, at, value }): StoredCall => {
+    .map(({ name, at, value }): StoredOperation => {
       const result = decodeOutcome(value).value;
       const { kind, label } = parseName(name);
       if (kind !== "children") return { kind, name, label, at, result };
@@ -63,9 +63,9 @@ function fieldNameOf(name: string, value: unknown): string {
   return names.find((one) => isCredential(one, value)) ?? names.at(-2) ?? label;
 }
 
-function parseName(name: string): Pick<StoredCall, "kind" | "label"> {
+function parseName(name: string): Pick<StoredOperation, "kind" | "label"> {
   const { index, 1: kind = "step" } = SUFFIXES.exec(name) as RegExpExecArray;
-  return { kind: kind as StoredCall["kind"], label: name.slice(0, index) };
+  return { kind: kind as StoredOperation["kind"], label: name.slice(0, index) };
 }
 
 /** What a Job is suspended for at the moment. */
@@ -113,7 +113,7 @@ export async function awaitedStep(
 
 const iso = (at: number): string => new Date(at).toISOString();
 
-function childrenRows({ label, at, result }: StoredCall, { waits }: Suspension): WaitRow[] {
+function childrenRows({ label, at, result }: StoredOperation, { waits }: Suspension): WaitRow[] {
   const { call, count } = result as Created;
   if (count === 0) return [];
   const isCurrent = waits.some((wait) => wait.kind === "children" && wait.call === call);
@@ -139,7 +139,7 @@ function tryRows({ value }: JobDataEntry, suspension: Suspension): WaitRow[] {
 /** The wait that a due time belongs to: a `receive` or a delayed step. */
 function timedRows(
   due: JobDataEntry,
-  end: StoredCall | undefined,
+  end: StoredOperation | undefined,
   suspension: Suspension,
 ): WaitRow[] {
   const until = Date.parse(decodeOutcome(due.value).value as string);

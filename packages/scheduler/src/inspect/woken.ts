@@ -5,7 +5,7 @@ import { flowOf, storedState } from "../model/job-state.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { waitsOf, wakeUp } from "../model/waits.ts";
 import { loadableBatches } from "../stores/batches.ts";
-import type { Scope } from "../stores/flow.ts";
+import type { WorkGroup } from "../stores/flow.ts";
 import type { InternalStore } from "../stores/store.ts";
 import type { NoticedJob } from "../stores/waits.ts";
 
@@ -15,7 +15,7 @@ import type { NoticedJob } from "../stores/waits.ts";
 /** The most Jobs with a notice that one view examines. */
 const MAX_EXAMINED = 1_000;
 
-export interface WokenJob extends Scope {
+export interface WokenJob extends WorkGroup {
   /** When the wait ended, if that is known. */
   readonly since: Instant | undefined;
 }

@@ -8,15 +8,13 @@ import type { NewEdge } from "../stores/job-data.ts";
 // A Job with `after` is stored as blocked, with one edge row for each unfinished dependency. A
 // Job's completion does not touch these rows: resolver.ts finds the edges whose dependency ended.
 
-/** Loads the Jobs that the new Jobs (`requests`) depend on, except those in `requests` itself. */
+/** Loads the Jobs that the new Jobs depend on, except those in `newJobs` itself. */
 export async function loadDependencies(
   tx: FlowTransaction,
-  requests: readonly JobRecord[],
+  newJobs: readonly JobRecord[],
 ): Promise<readonly JobRecord[]> {
-  const own = new Set(requests.map(keyText));
-  const others = byKeyText(
-    requests.flatMap(dependencyKeys).filter((key) => !own.has(keyText(key))),
-  );
+  const own = new Set(newJobs.map(keyText));
+  const others = byKeyText(newJobs.flatMap(dependencyKeys).filter((key) => !own.has(keyText(key))));
   return others.size === 0 ? [] : tx.load([...others.values()]);
 }
 
@@ -25,35 +23,35 @@ export async function loadDependencies(
  * it is `existing` or earlier in the list, a rule that also excludes cycles.
  */
 export function findUnknownDependencies(
-  requests: readonly JobRecord[],
+  newJobs: readonly JobRecord[],
   existing: readonly JobKey[],
 ): ReadonlyMap<JobRecord, string> {
   const unknown = new Map<JobRecord, string>();
   const known = new Set(existing.map(keyText));
-  for (const request of requests) {
-    const missing = dependencyKeys(request).find((key) => !known.has(keyText(key)));
-    if (missing !== undefined) unknown.set(request, missing.id);
-    known.add(keyText(request));
+  for (const newJob of newJobs) {
+    const missing = dependencyKeys(newJob).find((key) => !known.has(keyText(key)));
+    if (missing !== undefined) unknown.set(newJob, missing.id);
+    known.add(keyText(newJob));
   }
   return unknown;
 }
 
 export function unknownDependency(
-  requests: readonly JobRecord[],
-  request: JobRecord,
+  newJobs: readonly JobRecord[],
+  newJob: JobRecord,
   id: string,
 ): Error {
-  const field = requests.length > 1 ? `jobs[${requests.indexOf(request)}].after` : "after";
+  const field = newJobs.length > 1 ? `jobs[${newJobs.indexOf(newJob)}].after` : "after";
   const fix = "enqueue it first, or leave it out if it is no longer retained";
-  return rangeError("notFound", `${field}: there is no Job ${id} in ${request.namespace}: ${fix}`);
+  return rangeError("notFound", `${field}: there is no Job ${id} in ${newJob.namespace}: ${fix}`);
 }
 
 /**
- * The dependency edges to store for the new Jobs. If a request resolved to an existing Job by its
- * unique key, later requests that depend on it depend on that Job instead.
+ * The dependency edges to store for the new Jobs. If a new Job resolved to an existing Job by its
+ * unique key, later Jobs that depend on it depend on that Job instead.
  */
 export function edgesOf(
-  requests: readonly JobRecord[],
+  newJobs: readonly JobRecord[],
   results: readonly { readonly record: JobRecord; readonly isNew: boolean }[],
   dependencies: readonly JobRecord[],
 ): readonly NewEdge[] {
@@ -64,7 +62,7 @@ export function edgesOf(
     const ids = isNew
       ? dependencyKeys(record).map((key) => resolved.get(keyText(key)) ?? key.id)
       : [];
-    resolved.set(keyText(requests[i] as JobRecord), record.id);
+    resolved.set(keyText(newJobs[i] as JobRecord), record.id);
     return Array.from(new Set(ids), (afterId) => ({
       namespace: record.namespace,
       id: record.id,

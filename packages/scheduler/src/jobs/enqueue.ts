@@ -5,7 +5,7 @@ import { deadlineWithDelay } from "@mesh/jobs/internal";
 import { rangeError, typeError } from "../errors/errors.ts";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import { DEFAULT_INPUT_BYTES, encodeInput } from "../model/input.ts";
-import { newRecord, type RunFacts } from "../model/job-state.ts";
+import { type JobFacts, newRecord } from "../model/job-state.ts";
 import { asBlocked } from "../model/phase.ts";
 import type { JobKey, JobRecord, ScheduleRecord } from "../model/records.ts";
 import {
@@ -29,7 +29,7 @@ export function recordOfJob(
   job: EnqueuedJob,
   namespace: string,
   uid?: string,
-  child?: Pick<RunFacts, "parent" | "trace"> & { readonly id: string },
+  child?: Pick<JobFacts, "parent" | "trace"> & { readonly id: string },
 ): JobRecord {
   checkJob(job);
   const { maxInputBytes: maxBytes = DEFAULT_INPUT_BYTES } = runtime;
@@ -79,7 +79,7 @@ const givenFieldsOf = (job: object): readonly string[] =>
 
 /** What a new Job waits for, and its spec with a deadline that counts from `createdAt`. */
 interface Start {
-  readonly waits: Pick<RunFacts, "startAt" | "unique" | "debounce" | "after">;
+  readonly waits: Pick<JobFacts, "startAt" | "unique" | "debounce" | "after">;
   readonly spec: WorkSpec;
   readonly createdAt: Instant;
 }
@@ -125,7 +125,7 @@ export function recordsOfJobs(
   return Array.from(jobs, (job: EnqueuedJob, index) => {
     try {
       const record = recordOf(job, index);
-      bytes += Buffer.byteLength(record.spec) + (record.run?.length ?? 0);
+      bytes += Buffer.byteLength(record.spec) + (record.facts?.length ?? 0);
       if (bytes > MAX_BATCH_BYTES) throw tooLarge(`${MAX_BATCH_BYTES / 2 ** 20} MiB of input`);
       return record;
     } catch (error) {

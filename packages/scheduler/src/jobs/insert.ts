@@ -19,8 +19,7 @@ import {
   unknownDependency,
 } from "./dependencies.ts";
 
-// Stores new Jobs. A request is a Job to insert; if its id or key is taken, it resolves to the
-// existing Job.
+// Stores new Jobs. One whose id or key is taken resolves to the existing Job.
 
 /**
  * The most insert rounds without progress. A round makes none only if the Job that holds an id or
@@ -45,27 +44,27 @@ interface InsertContext {
   readonly isAtomic?: boolean | undefined;
 }
 
-/** Pairs of a requested Job and the existing Job that already has its id or key. */
-type Matches = readonly (readonly [request: JobRecord, existing: JobRecord])[];
-type Finder = (requests: readonly JobRecord[], own: ReadonlySet<string>) => Promise<Matches>;
+/** Pairs of a new Job and the existing Job that already has its id or key. */
+type Matches = readonly (readonly [newJob: JobRecord, existing: JobRecord])[];
+type Finder = (newJobs: readonly JobRecord[], own: ReadonlySet<string>) => Promise<Matches>;
 type Writer = Pick<FlowTransaction, "insert" | "load" | "save">;
 
 /** Batches concurrent enqueue calls that have no transaction into shared statements. */
 export interface SharedInserts {
-  insert(runtime: Runtime, request: JobRecord): Promise<Enqueued | Promise<Enqueued>>;
-  /** Resolves when the requests that now wait for a statement have been sent. */
+  insert(runtime: Runtime, newJob: JobRecord): Promise<Enqueued | Promise<Enqueued>>;
+  /** Resolves when the new Jobs that now wait for a statement have been sent. */
   flush(): Promise<void>;
 }
 
 export function sharedInserts(): SharedInserts {
   let add: Batcher<JobRecord, Enqueued | Promise<Enqueued>> | undefined;
   return {
-    insert(runtime, request) {
+    insert(runtime, newJob) {
       add ??= batched(
         (records, isMixed) => insertJobs(runtime, records, { batch: isMixed ? "mixed" : "shared" }),
         { lockOf, bytesOf, namesOf },
       );
-      return add(request);
+      return add(newJob);
     },
     flush: async () => add?.flush(),
   };
@@ -77,45 +76,45 @@ export function sharedInserts(): SharedInserts {
  */
 export async function insertJobs(
   runtime: Runtime,
-  requests: readonly JobRecord[],
+  newJobs: readonly JobRecord[],
   context: InsertContext,
 ): Promise<readonly (Enqueued | Promise<Enqueued>)[]> {
   const { store } = runtime;
   const { transaction, batch } = context;
   const options = { isOneCall: batch !== "mixed" };
-  if (requests.length === 0) return [];
-  if (context.isAtomic) checkWorks(match(requests, requests.filter(hasOwnId).reverse(), keyText));
-  if (requests.some((job) => job.flow?.uniqueKey !== undefined || isBlocked(job))) {
-    const locks = batch === undefined ? locksOf(requests) : [];
+  if (newJobs.length === 0) return [];
+  if (context.isAtomic) checkWorks(match(newJobs, newJobs.filter(hasOwnId).reverse(), keyText));
+  if (newJobs.some((job) => job.flow?.uniqueKey !== undefined || isBlocked(job))) {
+    const locks = batch === undefined ? locksOf(newJobs) : [];
     const insert = async (tx: FlowTransaction): Promise<readonly Enqueued[]> => {
       if (locks.length > 0 && !isSynchronous(store, transaction)) await tx.lockKeys(locks);
-      return insertWithKeys(runtime, tx, requests, context);
+      return insertWithKeys(runtime, tx, newJobs, context);
     };
-    const kept = requests.some(hasOwnId) ? keptJobsOf(runtime.retention) : undefined;
+    const kept = newJobs.some(hasOwnId) ? keptJobsOf(runtime.retention) : undefined;
     return store.flow.transact(insert, transaction, { ...options, kept });
   }
-  if (!requests.some(hasOwnId)) {
-    await store.insertJobs(requests, transaction, { ...options, hasNewIds: true });
-    return requests.map((record) => ({ record, isNew: true }));
+  if (!newJobs.some(hasOwnId)) {
+    await store.insertJobs(newJobs, transaction, { ...options, hasNewIds: true });
+    return newJobs.map((record) => ({ record, isNew: true }));
   }
-  return insertWithIds(runtime, requests, context);
+  return insertWithIds(runtime, newJobs, context);
 }
 
-/** Throws if the Job that has the request's id is of another handler, and so does other work. */
-export function checkSameWork(request: JobRecord, { id, work }: JobRecord): void {
-  if (work === request.work) return;
-  const what = `no Job for ${request.work} was enqueued, because ${id} is a Job of ${work}`;
-  const fix = `all handlers share one set of ids, so add a prefix, as in ${request.work}:${id}`;
+/** Throws if the Job that has the new Job's id is of another handler, and so does other work. */
+export function checkSameWork(newJob: JobRecord, { id, work }: JobRecord): void {
+  if (work === newJob.work) return;
+  const what = `no Job for ${newJob.work} was enqueued, because ${id} is a Job of ${work}`;
+  const fix = `all handlers share one set of ids, so add a prefix, as in ${newJob.work}:${id}`;
   throw rangeError("conflict", `${what}: ${fix}`);
 }
 
 function checkWorks(matches: Matches): void {
-  for (const [request, existing] of matches) checkSameWork(request, existing);
+  for (const [newJob, existing] of matches) checkSameWork(newJob, existing);
 }
 
 async function insertWithIds(
   runtime: Runtime,
-  requests: readonly JobRecord[],
+  newJobs: readonly JobRecord[],
   { transaction, batch, isAtomic }: InsertContext,
 ): Promise<readonly (Enqueued | Promise<Enqueued>)[]> {
   const { store, retention } = runtime;
@@ -126,20 +125,20 @@ async function insertWithIds(
     save: (writes) => store.flow.transact((tx) => tx.save(writes), transaction, oneCall),
   };
   const finders: readonly Finder[] = [(left) => byId(runtime, writer, left)];
-  if (freesIdsFirst(runtime, requests, { transaction, batch })) {
-    const existing = await byId(runtime, writer, requests);
+  if (freesIdsFirst(runtime, newJobs, { transaction, batch })) {
+    const existing = await byId(runtime, writer, newJobs);
     if (isAtomic) checkWorks(existing);
   }
-  const offered = withoutRepeats(requests);
+  const offered = withoutRepeats(newJobs);
   const options = { isOneCall: batch !== "mixed", kept: keptJobsOf(retention) };
   const keys = new Set((await store.insertJobs(offered, transaction, options)).map(keyText));
   const added = new Set(offered.filter((job) => keys.has(keyText(job))));
-  const left = requests.filter((job) => !added.has(job));
+  const left = newJobs.filter((job) => !added.has(job));
   const found = new Map<JobRecord, Enqueued>();
   const later = findExisting(left, finders, keys, found).then(() =>
     insertInRounds(writer, left, finders, found),
   );
-  return requests.map((record) =>
+  return newJobs.map((record) =>
     added.has(record) ? { record, isNew: true } : later.then(() => found.get(record) as Enqueued),
   );
 }
@@ -151,10 +150,10 @@ async function insertWithIds(
  */
 function freesIdsFirst(
   { store }: Runtime,
-  requests: readonly JobRecord[],
+  newJobs: readonly JobRecord[],
   { transaction, batch }: InsertContext,
 ): boolean {
-  return batch === undefined && requests.length > 1 && !isSynchronous(store, transaction);
+  return batch === undefined && newJobs.length > 1 && !isSynchronous(store, transaction);
 }
 
 const isSynchronous = (store: InternalStore, transaction: unknown): boolean =>
@@ -180,9 +179,9 @@ const namesOf = (job: JobRecord): readonly string[] => [
  * The unique keys to lock before a list is inserted. The insert takes several statements, so
  * locking in one order prevents deadlocks. A list with fewer than two ids or keys needs no locks.
  */
-function locksOf(requests: readonly JobRecord[]): readonly string[] {
-  if (new Set(requests.flatMap((job) => lockOf(job) ?? [])).size < 2) return [];
-  return [...new Set(requests.filter(({ flow }) => flow?.uniqueKey).map(fullKey))];
+function locksOf(newJobs: readonly JobRecord[]): readonly string[] {
+  if (new Set(newJobs.flatMap((job) => lockOf(job) ?? [])).size < 2) return [];
+  return [...new Set(newJobs.filter(({ flow }) => flow?.uniqueKey).map(fullKey))];
 }
 
 /** Whether the caller chose the Job's id. Only such a Job has a `uid`. */
@@ -191,7 +190,7 @@ const hasOwnId = (job: JobRecord): boolean => factsOf(job).uid !== undefined;
 async function insertWithKeys(
   runtime: Runtime,
   tx: FlowTransaction,
-  requests: readonly JobRecord[],
+  newJobs: readonly JobRecord[],
   context: InsertContext,
 ): Promise<readonly Enqueued[]> {
   const finders: readonly Finder[] = [
@@ -201,52 +200,52 @@ async function insertWithKeys(
   ];
   const repeated = new Map<JobRecord, Enqueued>();
   // Without dependencies nothing is awaited before the insert, as a synchronous transaction needs.
-  const hasDependencies = requests.some(isBlocked);
+  const hasDependencies = newJobs.some(isBlocked);
   if (hasDependencies) await tx.holdOutcomes();
-  if (hasDependencies || freesIdsFirst(runtime, requests, context)) {
-    await findExisting(requests, finders.slice(0, 1), new Set(), repeated);
+  if (hasDependencies || freesIdsFirst(runtime, newJobs, context)) {
+    await findExisting(newJobs, finders.slice(0, 1), new Set(), repeated);
     if (context.isAtomic) checkWorks(Array.from(repeated, ([job, { record }]) => [job, record]));
   }
-  const dependencies = hasDependencies ? await loadDependencies(tx, requests) : [];
+  const dependencies = hasDependencies ? await loadDependencies(tx, newJobs) : [];
   if (hasDependencies) {
-    const unknown = findUnknownDependencies(requests, [...repeated.keys(), ...dependencies]);
+    const unknown = findUnknownDependencies(newJobs, [...repeated.keys(), ...dependencies]);
     // An unknown dependency is no error for a duplicate of an existing Job, whose dependencies may
     // have expired since. So look for duplicates by key first.
     await findExisting([...unknown.keys()], finders.slice(1), new Set(), repeated);
-    for (const [request, id] of unknown) {
-      if (!repeated.has(request)) throw unknownDependency(requests, request, id);
+    for (const [newJob, id] of unknown) {
+      if (!repeated.has(newJob)) throw unknownDependency(newJobs, newJob, id);
     }
   }
   // Merging a debounced Job needs an await, which a synchronous transaction refuses. Await always,
   // so that the call fails there consistently, and not only when there is a Job to merge with.
-  if (requests.some((job) => factsOf(job).debounce)) await Promise.resolve();
+  if (newJobs.some((job) => factsOf(job).debounce)) await Promise.resolve();
   const isInterruptible = hasDependencies && context.transaction !== undefined;
   // Resolve unique keys first: a dependency on a duplicate must point to the existing Job.
-  if (isInterruptible && requests.length > 1) {
-    await findExisting(withoutRepeats(requests), finders.slice(1, 2), new Set(), repeated);
+  if (isInterruptible && newJobs.length > 1) {
+    await findExisting(withoutRepeats(newJobs), finders.slice(1, 2), new Set(), repeated);
   }
   const insertWithEdges: Writer["insert"] = (offered) => {
-    if (repeated.size + offered.length < requests.length) return tx.insert(offered);
-    const expected = requests.map((record) => repeated.get(record) ?? { record, isNew: true });
-    return tx.insert(offered, edgesOf(requests, expected, dependencies));
+    if (repeated.size + offered.length < newJobs.length) return tx.insert(offered);
+    const expected = newJobs.map((record) => repeated.get(record) ?? { record, isNew: true });
+    return tx.insert(offered, edgesOf(newJobs, expected, dependencies));
   };
   const writer = isInterruptible ? { insert: insertWithEdges } : tx;
-  const results = await insertInRounds(writer, requests, finders, repeated);
-  const edges = edgesOf(requests, results, dependencies);
+  const results = await insertInRounds(writer, newJobs, finders, repeated);
+  const edges = edgesOf(newJobs, results, dependencies);
   if (edges.length > 0) await tx.addEdges(edges);
   return results;
 }
 
 async function insertInRounds(
   writer: Pick<Writer, "insert">,
-  requests: readonly JobRecord[],
+  newJobs: readonly JobRecord[],
   finders: readonly Finder[],
   results = new Map<JobRecord, Enqueued>(),
 ): Promise<readonly Enqueued[]> {
-  const unresolved = (): readonly JobRecord[] => requests.filter((job) => !results.has(job));
+  const unresolved = (): readonly JobRecord[] => newJobs.filter((job) => !results.has(job));
   /** The keys of the Jobs that this call has created. */
   const own = new Set<string>();
-  for (let futileRounds = 0; results.size < requests.length; ) {
+  for (let futileRounds = 0; results.size < newJobs.length; ) {
     const { size } = results;
     if (futileRounds === MAX_ROUNDS) {
       throw new StoreError(
@@ -264,19 +263,19 @@ async function insertInRounds(
     await findExisting(unresolved(), finders, own, results);
     if (results.size === size) futileRounds += 1;
   }
-  return requests.map((job) => results.get(job) as Enqueued);
+  return newJobs.map((job) => results.get(job) as Enqueued);
 }
 
 /**
  * Keeps only the first Job with each id and key, because a store may insert a list in any order.
  */
-function withoutRepeats(requests: readonly JobRecord[]): readonly JobRecord[] {
+function withoutRepeats(newJobs: readonly JobRecord[]): readonly JobRecord[] {
   const seen = new Set<string>();
   const postponed = new Set<string>();
-  return requests.filter((job) => {
+  return newJobs.filter((job) => {
     const names = job.flow?.uniqueKey === undefined ? [keyText(job)] : [keyText(job), fullKey(job)];
-    // A Job with dependencies also waits for a postponed earlier request with its id or key.
-    // Otherwise that request could resolve to this Job, which could then depend on itself.
+    // A Job with dependencies also waits for a postponed earlier Job with its id or key.
+    // Otherwise that new Job could resolve to this Job, which could then depend on itself.
     const isOffered = !names.some(
       (name) => seen.has(name) || (isBlocked(job) && postponed.has(name)),
     );
@@ -286,15 +285,15 @@ function withoutRepeats(requests: readonly JobRecord[]): readonly JobRecord[] {
 }
 
 async function findExisting(
-  requests: readonly JobRecord[],
+  newJobs: readonly JobRecord[],
   finders: readonly Finder[],
   own: ReadonlySet<string>,
   results: Map<JobRecord, Enqueued>,
 ): Promise<void> {
   for (const find of finders) {
-    const left = requests.filter((job) => !results.has(job));
-    for (const [request, record] of await find(left, own)) {
-      results.set(request, { record, isNew: false });
+    const left = newJobs.filter((job) => !results.has(job));
+    for (const [newJob, record] of await find(left, own)) {
+      results.set(newJob, { record, isNew: false });
     }
   }
 }
@@ -306,9 +305,9 @@ async function findExisting(
 async function byId(
   runtime: Runtime,
   writer: Writer,
-  requests: readonly JobRecord[],
+  newJobs: readonly JobRecord[],
 ): Promise<Matches> {
-  const named = requests.filter(hasOwnId);
+  const named = newJobs.filter(hasOwnId);
   if (named.length === 0) return [];
   const found = await writer.load([...byKeyText(named).values()]);
   const expired = found.filter((job) => hasExpired(runtime, job));
@@ -331,65 +330,64 @@ function hasExpired({ store, retention }: Runtime, job: JobRecord): boolean {
   }
 }
 
-async function byUniqueKey(tx: FlowTransaction, requests: readonly JobRecord[]): Promise<Matches> {
-  const unique = requests.filter((job) => factsOf(job).unique !== undefined);
+async function byUniqueKey(tx: FlowTransaction, newJobs: readonly JobRecord[]): Promise<Matches> {
+  const unique = newJobs.filter((job) => factsOf(job).unique !== undefined);
   return unique.length === 0 ? [] : match(unique, await tx.findByKey(keysOf(unique)), fullKey);
 }
 
 async function byDebounceKey(
   tx: FlowTransaction,
-  requests: readonly JobRecord[],
+  newJobs: readonly JobRecord[],
   own: ReadonlySet<string>,
 ): Promise<Matches> {
-  const debounced = requests.filter((job) => factsOf(job).debounce !== undefined);
+  const debounced = newJobs.filter((job) => factsOf(job).debounce !== undefined);
   if (debounced.length === 0) return [];
   const matches = match(debounced, await tx.findByKey(keysOf(debounced), { locks: true }), fullKey);
-  const newest = new Map(matches.map(([request, waiting]) => [waiting, request]));
+  const newest = new Map(matches.map(([newJob, queued]) => [queued, newJob]));
   // Claims skip locked Jobs, and overlapping merges could keep a debounced Job locked forever. So a
   // Job past its maximum delay gives up its key, and the next round inserts a new Job.
-  const overdue = [...newest].flatMap(([waiting, request]) =>
-    !own.has(keyText(waiting)) && isOverdue(waiting, request) ? waiting : [],
+  const overdue = [...newest].flatMap(([queued, newJob]) =>
+    !own.has(keyText(queued)) && isOverdue(queued, newJob) ? queued : [],
   );
   const released = new Set(overdue.length > 0 ? (await tx.releaseKeys(overdue)).map(keyText) : []);
   const merged = [...newest]
-    .filter(([waiting]) => !released.has(keyText(waiting)))
-    .map(([waiting, request]) => merge(withDeadlineOfSpec(waiting), request));
+    .filter(([queued]) => !released.has(keyText(queued)))
+    .map(([queued, newJob]) => merge(withDeadlineOfSpec(queued), newJob));
   if (merged.length === 0) return [];
   const written = new Set((await tx.replace(merged)).map(keyText));
-  return matches.filter(([, waiting]) => written.has(keyText(waiting)));
+  return matches.filter(([, queued]) => written.has(keyText(queued)));
 }
 
-/** Whether the request came after the debounced Job's maximum delay, so it cannot postpone it. */
-function isOverdue(waiting: JobRecord, request: JobRecord): boolean {
-  const times = { firstAt: waiting.createdAt, lastAt: request.createdAt };
-  return debouncedDueAt(factsOf(request).debounce as Debounce, times) < request.createdAt;
+/** Whether the new Job came after the debounced Job's maximum delay, so it cannot postpone it. */
+function isOverdue(queued: JobRecord, newJob: JobRecord): boolean {
+  const times = { firstAt: queued.createdAt, lastAt: newJob.createdAt };
+  return debouncedDueAt(factsOf(newJob).debounce as Debounce, times) < newJob.createdAt;
 }
 
 /**
- * Merges a newer request into a waiting debounced Job: the Job gets the request's spec, a new due
+ * Merges a newer Job into a queued debounced Job: the Job gets the new Job's spec, a new due
  * time, and a deadline that counts from that time.
  */
-function merge(waiting: JobRecord, request: JobRecord): JobRecord {
-  const times = { firstAt: waiting.createdAt, lastAt: request.createdAt };
-  const dueAt = debouncedDueAt(factsOf(request).debounce as Debounce, times);
-  const { awaitsDefaults } = factsOf(request);
-  const run = JSON.stringify({ ...factsOf(waiting), awaitsDefaults });
+function merge(queued: JobRecord, newJob: JobRecord): JobRecord {
+  const times = { firstAt: queued.createdAt, lastAt: newJob.createdAt };
+  const dueAt = debouncedDueAt(factsOf(newJob).debounce as Debounce, times);
+  const { awaitsDefaults } = factsOf(newJob);
+  const facts = JSON.stringify({ ...factsOf(queued), awaitsDefaults });
   const next = {
-    ...waiting,
-    version: waiting.version + 1,
-    flow: request.flow,
-    run,
+    ...queued,
+    version: queued.version + 1,
+    flow: newJob.flow,
+    facts,
     ...queuedFrom(dueAt),
   };
-  if (request.deadlineAt === undefined)
-    return { ...next, spec: request.spec, deadlineAt: undefined };
+  if (newJob.deadlineAt === undefined) return { ...next, spec: newJob.spec, deadlineAt: undefined };
   // If the Job was retried manually, its deadline counts from that retry.
-  const countsFrom = (waiting.history && readJob(waiting).job.budget?.startedAt) || times.firstAt;
-  const activeDeadlineSeconds = postponedDeadline(request.deadlineAt - (request.dueAt as Instant), {
+  const countsFrom = (queued.history && readJob(queued).job.budget?.startedAt) || times.firstAt;
+  const activeDeadlineSeconds = postponedDeadline(newJob.deadlineAt - (newJob.dueAt as Instant), {
     createdAt: countsFrom,
     startAt: Math.max(dueAt, times.lastAt),
   });
-  const spec = JSON.stringify({ ...JSON.parse(request.spec), activeDeadlineSeconds });
+  const spec = JSON.stringify({ ...JSON.parse(newJob.spec), activeDeadlineSeconds });
   return { ...next, spec, deadlineAt: countsFrom + activeDeadlineSeconds * 1000 };
 }
 
@@ -406,14 +404,14 @@ function withDeadlineOfSpec(record: JobRecord): JobRecord {
 }
 
 function match(
-  requests: readonly JobRecord[],
+  newJobs: readonly JobRecord[],
   found: readonly JobRecord[],
   keyOf: (job: JobRecord) => string,
 ): Matches {
   const byKey = new Map(found.map((job) => [keyOf(job), job]));
-  return requests.flatMap((request) => {
-    const existing = byKey.get(keyOf(request));
-    return existing === undefined ? [] : [[request, existing] as const];
+  return newJobs.flatMap((newJob) => {
+    const existing = byKey.get(keyOf(newJob));
+    return existing === undefined ? [] : [[newJob, existing] as const];
   });
 }
 

@@ -181,10 +181,10 @@ export async function wakeJobs(runtime: Runtime, due: readonly JobRecord[]): Pro
       continue;
     }
     const event = { type: "timeReached", at: now } as const;
-    const { step } = advanceJob(record, state, event, runtime.retention);
-    if (step.outcome === "advanced") events.push({ record, state, event });
+    const { transition } = advanceJob(record, state, event, runtime.retention);
+    if (transition.outcome === "advanced") events.push({ record, state, event });
     else if (isOver(state)) others.push(expire(record, expiryOf(state, runtime.retention), now));
-    else others.push({ before: record, next: laterRecord(record, step.wake?.at) });
+    else others.push({ before: record, next: laterRecord(record, transition.wake?.at) });
   }
   await sendEvents(runtime, events);
   if (others.length > 0) await store.saveJobs(others);
@@ -207,7 +207,7 @@ export function unknownWork(
     const workers = await store.flow.workers();
     const served = new Set([...handlers.keys(), ...workers.flatMap(({ works }) => works)]);
     for (const work of served) reported.delete(work);
-    for (const { work, since } of await store.waitingWorks([...served])) {
+    for (const { work, since } of await store.queuedWorks([...served])) {
       const isLate = !served.has(work) && since <= at - UNCLAIMED_MS;
       if (!isLate) reported.delete(work);
       if (!isLate || reported.has(work)) continue;

@@ -25,11 +25,11 @@ export function refusalOf(
   record: JobRecord,
   { seconds, scope }: { readonly seconds: number; readonly scope: "queue" | "group" | undefined },
 ): Refusal {
-  const work = definitions?.queueOf(record.work) ?? record.work;
-  const { concurrency, rateLimit } = definitions?.limitsOf(work) ?? {};
+  const queue = definitions?.queueOf(record.work) ?? record.work;
+  const { concurrency, rateLimit } = definitions?.limitsOf(queue) ?? {};
   const isOfGroup = scope ? scope === "group" : concurrency?.perGroup || rateLimit?.perGroup;
   const groupKey = isOfGroup ? flowOf(record).groupKey : NO_GROUP;
-  return { record, scope: { work, groupKey }, seconds };
+  return { record, scope: { queue, groupKey }, seconds };
 }
 
 /** Resolves with whether the pause was stored, and never rejects. */
@@ -44,7 +44,7 @@ export function pauserOf(runtime: Runtime): Pauser {
   let isFailing = false;
   const pause = async (refusal: Refusal): Promise<boolean> => {
     const { record, scope, seconds } = refusal;
-    const { work } = scope;
+    const { queue: work } = scope;
     try {
       if (store.clock.isStale()) await store.clock.refresh();
       const [at, reason] = [store.now(), reasonOf(record)];
@@ -64,7 +64,7 @@ export function pauserOf(runtime: Runtime): Pauser {
     }
     return true;
   };
-  const keyOf = ({ scope }: Refusal): string => `${scope.work}\n${scope.groupKey}`;
+  const keyOf = ({ scope }: Refusal): string => `${scope.queue}\n${scope.groupKey}`;
   return batched(async (refusals: readonly Refusal[]) => {
     const writes = new Map<string, Promise<boolean>>();
     for (const [key, same] of Map.groupBy(refusals, keyOf)) {

@@ -4,8 +4,8 @@
 import { byKeyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Loop } from "../runtime/loop.ts";
+import { type Mutex, mutex } from "../runtime/mutex.ts";
 import type { Rotation } from "../runtime/rotation.ts";
-import { type InTurn, turns } from "../runtime/turns.ts";
 import { loadableBatches } from "../stores/batches.ts";
 import { decideBlocked } from "./blocked-jobs.ts";
 import { followNotices } from "./notices.ts";
@@ -19,14 +19,14 @@ type PassState = "more" | "waiting" | "none";
  * Serializes each scheduler's passes. A pass skips locked Jobs, so it would miss the Jobs that a
  * concurrent pass is waking.
  */
-const passes = /* @__PURE__ */ new WeakMap<Runtime, InTurn>();
+const passes = /* @__PURE__ */ new WeakMap<Runtime, Mutex>();
 
 /**
  * Wakes Jobs whose wait is over, and unblocks or ends Jobs whose dependencies have ended. Returns
  * `more` if it should run again now, and `waiting` if it may have skipped locked Jobs.
  */
 export function resolveDependencies(runtime: Runtime): Promise<PassState> {
-  return turnsOf(runtime)(() => resolvePage(runtime));
+  return mutexOf(runtime)(() => resolvePage(runtime));
 }
 
 /**
@@ -34,17 +34,17 @@ export function resolveDependencies(runtime: Runtime): Promise<PassState> {
  * them. Returns whether that may have woken or cancelled a Job.
  */
 export function followAllNotices(runtime: Runtime): Promise<boolean> {
-  return turnsOf(runtime)(async () => {
+  return mutexOf(runtime)(async () => {
     let count = 0;
     while (count < MAX_NOTICE_PASSES && (await followNotices(runtime))) count += 1;
     return count > 0;
   });
 }
 
-function turnsOf(runtime: Runtime): InTurn {
-  const inTurn = passes.get(runtime) ?? turns();
-  passes.set(runtime, inTurn);
-  return inTurn;
+function mutexOf(runtime: Runtime): Mutex {
+  const exclusively = passes.get(runtime) ?? mutex();
+  passes.set(runtime, exclusively);
+  return exclusively;
 }
 
 async function resolvePage(runtime: Runtime): Promise<PassState> {

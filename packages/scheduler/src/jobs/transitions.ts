@@ -173,28 +173,30 @@ interface Item {
 /** The events of one Job, their transitions, and the one write for all of them. */
 interface Advanced {
   readonly items: readonly Item[];
-  readonly steps: readonly Advance["step"][];
+  readonly transitions: readonly Advance["transition"][];
   readonly write: JobWrite | undefined;
 }
 
 function advance(items: readonly Item[], retention: Retention): Advanced {
   const { record, state } = (items[0] as Item).pending;
   const events = items.map(({ pending }) => pending.event);
-  const { steps, write } = advanceByAll(record, state, events, retention);
-  const returned = items.find((item, i) => item.pending.result && steps[i]?.outcome === "advanced");
+  const { transitions, write } = advanceByAll(record, state, events, retention);
+  const returned = items.find(
+    (item, i) => item.pending.result && transitions[i]?.outcome === "advanced",
+  );
   const keepsPlace = items.find(({ pending }) => pending.keepsPlace)?.pending.event;
   const placed = keepsPlace ? keepingPlace(write, keepsPlace.at) : write;
   const refused = withRefusals(
     placed,
     items.find(({ pending }) => pending.refusals)?.pending.refusals,
   );
-  return { items, steps, write: withResult(refused, returned?.pending.result) };
+  return { items, transitions, write: withResult(refused, returned?.pending.result) };
 }
 
 /** Whether the write leaves a schedule's run waiting for a retry. */
-function retriesRun({ items, steps, write }: Advanced): boolean {
+function retriesRun({ items, transitions, write }: Advanced): boolean {
   if (write?.before.scheduleUid === undefined) return false;
-  const state = steps.findLast((step) => step.state)?.state;
+  const state = transitions.findLast((transition) => transition.state)?.state;
   const endsAttempt = items.some(({ pending }) => pending.event.type === "taskReported");
   return endsAttempt && state !== undefined && awaitsAttempt(state);
 }
@@ -241,7 +243,7 @@ async function archive(store: InternalStore, job: Advanced): Promise<Advanced> {
 /** Emits the events of stored transitions, and fills in their results. */
 function publish(
   { emit }: Runtime,
-  { items, steps, write }: Advanced,
+  { items, transitions, write }: Advanced,
   results: (Sent | undefined)[],
   at: Instant,
 ): void {
@@ -250,18 +252,18 @@ function publish(
   const { uid } = factsOf(first.record);
   let { state } = first;
   items.forEach(({ pending, index }, i) => {
-    const step = steps[i] as Advance["step"];
-    for (const event of jobEvents(state, step, at)) {
+    const transition = transitions[i] as Advance["transition"];
+    for (const event of jobEvents(state, transition, at)) {
       emit(withError(uid === undefined ? event : { ...event, uid }, pending.error));
     }
-    state = step.state ?? state;
-    results[index] = { record, state, wasIgnored: step.outcome === "ignored" };
+    state = transition.state ?? state;
+    results[index] = { record, state, wasIgnored: transition.outcome === "ignored" };
   });
 }
 
 /** Whether a record is that of the same Job, and not of a later one that has its id. */
 export const isSameJob = (a: JobRecord, b: JobRecord): boolean =>
-  a.createdAt === b.createdAt && a.run === b.run;
+  a.createdAt === b.createdAt && a.facts === b.facts;
 
 /**
  * Whether the store has no record of the attempt that is current in `known`. An attempt that was
@@ -296,10 +298,10 @@ async function reload(
     const state = readJob(record);
     const { completion, event } = pending;
     if (completion?.next && record.status === "succeeded" && isSameEnd(record, completion.next)) {
-      const steps = [{ state, effects: [], outcome: "advanced" }] as const;
+      const transitions = [{ state, effects: [], outcome: "advanced" }] as const;
       publish(
         runtime,
-        { items: [{ pending, index }], steps, write: completion },
+        { items: [{ pending, index }], transitions, write: completion },
         results,
         store.now(),
       );

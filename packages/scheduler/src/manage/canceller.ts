@@ -68,10 +68,10 @@ export function createCanceller(): Canceller {
       let cancellation: Cancellation | undefined;
       const isWritten = await writeWithin(store, target, (job) => {
         const event = { type: "cancelRequested", at: store.now() } as const;
-        const { step, write } = advanceJob(job, readJob(job), event, retention);
+        const { transition, write } = advanceJob(job, readJob(job), event, retention);
         if (write === undefined) return undefined;
         const handle = cancellation?.handle ?? store.transactions.track(target.transaction);
-        cancellation = { step, write, handle };
+        cancellation = { transition, write, handle };
         return write;
       });
       if (!isWritten || cancellation === undefined) return false;
@@ -94,22 +94,22 @@ const identityOf = (job: JobRecord): string => `${keyText(job)} ${factsOf(job).u
 
 /** The stored Job decides if it is still there, because a savepoint may have been rolled back. */
 function isCommitted(
-  { step, write }: Cancellation,
+  { transition, write }: Cancellation,
   status: TransactionStatus | undefined,
   stored: JobRecord | undefined,
 ): boolean {
   if (status === "rolledBack") return false;
   if (stored === undefined || !isSameJob(stored, write.before)) return status === "committed";
   const { job } = readJob(stored);
-  return job.status === "cancelled" && job.completedAt === step.state?.job.completedAt;
+  return job.status === "cancelled" && job.completedAt === transition.state?.job.completedAt;
 }
 
 /** Does what follows a cancellation that needs no transaction. */
 async function finish(runtime: Runtime, cancellations: readonly Cancellation[]): Promise<void> {
   const { store, emit } = runtime;
-  for (const { step, write } of cancellations) {
+  for (const { transition, write } of cancellations) {
     const { uid } = factsOf(write.before);
-    for (const event of jobEvents(readJob(write.before), step, store.now())) {
+    for (const event of jobEvents(readJob(write.before), transition, store.now())) {
       emit(uid === undefined ? event : { ...event, uid });
     }
   }

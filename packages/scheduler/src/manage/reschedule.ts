@@ -71,7 +71,7 @@ function withStart(job: JobRecord, startAt: Instant, now: Instant): JobRecord {
   const next = {
     ...job,
     spec: specWith(job, { activeDeadlineSeconds: state.job.spec.activeDeadlineSeconds }),
-    run: awaitsFirstStart(state) ? JSON.stringify({ ...facts, startAt }) : job.run,
+    facts: awaitsFirstStart(state) ? JSON.stringify({ ...facts, startAt }) : job.facts,
     history: job.history && historyText(state, refusalsOf(job)),
   };
   if (isBlocked(job)) return next;

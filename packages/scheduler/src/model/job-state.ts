@@ -18,7 +18,7 @@ import { parseSpec, type WorkSpec } from "./spec.ts";
 export type WorkState = JobState<WorkSpec>;
 
 /** What a Job was created with, beside its spec. */
-export interface RunFacts {
+export interface JobFacts {
   /** `schedule`, `trigger:<id>` or `rerun:<id>`. */
   readonly origin?: string | undefined;
   readonly scheduledAt?: Instant | undefined;
@@ -106,13 +106,15 @@ function once<Given extends object, T>(read: (given: Given) => T): (given: Given
   };
 }
 
-const parseFacts = once(({ run }: Pick<JobRecord, "run">): RunFacts => JSON.parse(run as string));
+const parseFacts = once(
+  ({ facts }: Pick<JobRecord, "facts">): JobFacts => JSON.parse(facts as string),
+);
 
-export const factsOf = (given: Pick<JobRecord, "run">): RunFacts =>
-  given.run === undefined ? {} : parseFacts(given);
+export const factsOf = (given: Pick<JobRecord, "facts">): JobFacts =>
+  given.facts === undefined ? {} : parseFacts(given);
 
 /** Like `factsOf`, but empty if they are unreadable. */
-export function storedFacts(given: Pick<JobRecord, "run">): RunFacts {
+export function storedFacts(given: Pick<JobRecord, "facts">): JobFacts {
   try {
     return factsOf(given) ?? {};
   } catch {
@@ -122,16 +124,16 @@ export function storedFacts(given: Pick<JobRecord, "run">): RunFacts {
 
 export const parentOf = (job: JobRecord): ParentLink | undefined => storedFacts(job).parent;
 export const isChild = (job: JobRecord): boolean => parentOf(job) !== undefined;
-export const isKept = (job: Pick<JobRecord, "run">): boolean => storedFacts(job).isKept === true;
+export const isKept = (job: Pick<JobRecord, "facts">): boolean => storedFacts(job).isKept === true;
 
 /** A new Job as a store keeps it. */
 export function newRecord(
   { state, wake }: Transition<WorkSpec> & { readonly state: WorkState },
-  facts: RunFacts,
+  facts: JobFacts,
   scheduleUid?: string,
 ): JobRecord {
   const { id, namespace, spec, status, createdAt } = state.job;
-  const run = JSON.stringify(facts);
+  const factsText = JSON.stringify(facts);
   return {
     namespace,
     id,
@@ -150,7 +152,7 @@ export function newRecord(
     claimedAt: undefined,
     endedAt: undefined,
     scheduleUid,
-    run: run === "{}" ? undefined : run,
+    facts: factsText === "{}" ? undefined : factsText,
     result: undefined,
     flow: flowColumns(namespace, spec, facts),
   };

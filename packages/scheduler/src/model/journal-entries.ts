@@ -45,7 +45,7 @@ export interface Origin {
 }
 
 /** A call of an earlier execution, by its stored name. `order` is infinite if it has not ended. */
-export type StoredCall = Origin & { readonly call: string; readonly order: number };
+export type StoredOperation = Origin & { readonly call: string; readonly order: number };
 
 /**
  * A journal entry. An entry from an earlier release gets its position from the order of the writes.
@@ -90,7 +90,7 @@ export interface Created {
 }
 
 /** The name under which a call's outcome is stored. */
-export function callName(
+export function operationName(
   kind: "step" | "children" | "message",
   name: string,
   key: string | undefined,

@@ -12,7 +12,7 @@ import { scheduler } from "node:timers/promises";
 export const realTimers = { ...timers, nextTick, now: performance.now.bind(performance) };
 
 /** Resolves once pending I/O has had its turn, also if the timers were faked before the load. */
-export const nextTurn = (): Promise<void> => scheduler.yield();
+export const yieldToIo = (): Promise<void> => scheduler.yield();
 
 export const sleep = (ms: number): Promise<void> =>
   new Promise((resolve) => realTimers.setTimeout(resolve, ms));

@@ -62,10 +62,11 @@ interface JobFields extends JobKey {
   readonly endedAt?: Instant | undefined;
   /** The state without its spec, as JSON, if the fields above do not determine it. */
   readonly history?: string | undefined;
-  /** The schedule that created it, and the facts of this run as JSON. */
+  /** The schedule that created it. */
   readonly scheduleUid?: string | undefined;
-  readonly run?: string | undefined;
-  /** Until then a worker has prefetched the waiting Job. Any write ends the reservation. */
+  /** Its `JobFacts` as JSON, which the column `run` stores. */
+  readonly facts?: string | undefined;
+  /** Until then a worker has prefetched the queued Job. Any write ends the reservation. */
   readonly reservedUntil?: Instant | undefined;
   /** What its handler returned, as the JSON of an `Outcome`. */
   readonly result?: string | undefined;
@@ -192,8 +193,8 @@ export interface ScheduleChange {
   readonly isRemoved?: boolean | undefined;
 }
 
-/** A handler, and the earliest due time of its waiting Jobs. */
-export type WaitingWork = {
+/** A handler, and the earliest due time of its queued Jobs. */
+export type QueuedWork = {
   readonly work: string;
   readonly since: Instant;
 };

@@ -10,8 +10,8 @@ const sizeOf = (text: string | undefined): number =>
   text === undefined ? 0 : Buffer.byteLength(text);
 
 /** The size of the fields that can be large. */
-export const bytesOf = ({ spec, run, history, result }: JobRecord): number =>
-  sizeOf(spec) + sizeOf(run) + sizeOf(history) + sizeOf(result);
+export const bytesOf = ({ spec, facts, history, result }: JobRecord): number =>
+  sizeOf(spec) + sizeOf(facts) + sizeOf(history) + sizeOf(result);
 
 /** An update does not send the spec again. A deleted child can leave its result to its parent. */
 function writtenBytesOf({ before, next, followUp }: JobWrite): number {

@@ -65,26 +65,27 @@ function percentilesOf(histogram: Histogram): Percentiles | undefined {
 export const ALL_HANDLERS = "";
 
 interface Steps {
-  readonly stepMs: number;
+  readonly bucketMs: number;
   readonly count: number;
 }
 
 /** Nothing older is kept, so a handler has at most 324 rows. */
 export const RANGES: Readonly<Record<ChartRange, Steps>> = {
-  hour: { stepMs: 60_000, count: 60 },
-  day: { stepMs: 900_000, count: 96 },
-  week: { stepMs: 3_600_000, count: 168 },
+  hour: { bucketMs: 60_000, count: 60 },
+  day: { bucketMs: 900_000, count: 96 },
+  week: { bucketMs: 3_600_000, count: 168 },
 };
 
-export const stepStart = (at: Instant, stepMs: number): Instant => Math.floor(at / stepMs) * stepMs;
+export const bucketStart = (at: Instant, bucketMs: number): Instant =>
+  Math.floor(at / bucketMs) * bucketMs;
 
-/** The steps up to and including the current one. */
-export const spanOf = ({ stepMs, count }: Steps, now: Instant): RollupSpan => ({
-  stepMs,
-  since: stepStart(now, stepMs) - (count - 1) * stepMs,
+/** The buckets up to and including the current one. */
+export const spanOf = ({ bucketMs, count }: Steps, now: Instant): RollupSpan => ({
+  bucketMs,
+  since: bucketStart(now, bucketMs) - (count - 1) * bucketMs,
 });
 
 export interface RollupSpan {
-  readonly stepMs: number;
+  readonly bucketMs: number;
   readonly since: Instant;
 }

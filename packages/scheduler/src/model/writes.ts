@@ -71,7 +71,7 @@ export function expiryOf({ job }: WorkState, retention: Retention): Instant {
 
 /** A transition and its write, which is absent if the event was ignored. */
 export interface Advance {
-  readonly step: Transition<WorkSpec>;
+  readonly transition: Transition<WorkSpec>;
   readonly write?: JobWrite;
 }
 
@@ -82,8 +82,11 @@ export function advanceJob(
   event: TransitionEvent,
   retention: Retention,
 ): Advance {
-  const { steps, write } = advanceByAll(record, state, [event], retention);
-  return { step: steps[0] as Transition<WorkSpec>, ...(write === undefined ? {} : { write }) };
+  const { transitions, write } = advanceByAll(record, state, [event], retention);
+  return {
+    transition: transitions[0] as Transition<WorkSpec>,
+    ...(write === undefined ? {} : { write }),
+  };
 }
 
 /** The same with several events, each sent to what the one before has made; one write for all. */
@@ -92,28 +95,28 @@ export function advanceByAll(
   first: WorkState,
   events: readonly TransitionEvent[],
   retention: Retention,
-): { readonly steps: readonly Transition<WorkSpec>[]; readonly write?: JobWrite } {
-  const steps: Transition<WorkSpec>[] = [];
+): { readonly transitions: readonly Transition<WorkSpec>[]; readonly write?: JobWrite } {
+  const transitions: Transition<WorkSpec>[] = [];
   let state = first;
   let last: Transition<WorkSpec> | undefined;
   let isMissed = false;
   for (const event of events) {
     // Events after the Job's removal are ignored.
     const isGone = last !== undefined && last.state === undefined;
-    const step = isGone
+    const transition = isGone
       ? ({ outcome: "ignored", effects: [] } as const)
       : transitionKeepingEnd(state, event);
-    steps.push(step);
-    if (step.outcome === "ignored") continue;
-    last = step;
+    transitions.push(transition);
+    if (transition.outcome === "ignored") continue;
+    last = transition;
     // Time cancels only a run that no node has started by its starting deadline.
-    isMissed ||= event.type === "timeReached" && step.state?.job.status === "cancelled";
-    state = step.state ?? state;
+    isMissed ||= event.type === "timeReached" && transition.state?.job.status === "cancelled";
+    state = transition.state ?? state;
   }
-  if (last === undefined) return { steps };
+  if (last === undefined) return { transitions };
   if (last.state === undefined) {
     const endsRun = !isFinished(record);
-    return { steps, write: { before: record, endsRun, ...finalOf(record, state, isMissed) } };
+    return { transitions, write: { before: record, endsRun, ...finalOf(record, state, isMissed) } };
   }
   const [only, ...more] = events;
   const isAlone = only !== undefined && more.length === 0;
@@ -121,11 +124,11 @@ export function advanceByAll(
   const event = events.at(-1);
   const until = event?.type === "taskSnoozed" ? event.until : undefined;
   const now = event?.at ?? 0;
-  const next = nextRecord(record, last.state, { step: last, isPlain, retention, now, until });
+  const next = nextRecord(record, last.state, { transition: last, isPlain, retention, now, until });
   // Failures and misses are searched, so the ledger gets them at once, and the rest at deletion.
   const failed = next.status === "failed" && record.status !== "failed";
   const final = failed || isMissed ? finalOf(record, last.state, isMissed) : {};
-  return { steps, write: { before: record, next, endsRun: isOver(last.state), ...final } };
+  return { transitions, write: { before: record, next, endsRun: isOver(last.state), ...final } };
 }
 
 /**
@@ -133,10 +136,10 @@ export function advanceByAll(
  * is stored first here, so that events and the ledger report it.
  */
 function transitionKeepingEnd(state: WorkState, event: TransitionEvent): Transition<WorkSpec> {
-  const step = transitionJob(state, event);
+  const transition = transitionJob(state, event);
   const { job } = state;
-  if (step.state !== undefined || event.type !== "timeReached" || isTerminalJob(job.status))
-    return step;
+  if (transition.state !== undefined || event.type !== "timeReached" || isTerminalJob(job.status))
+    return transition;
   const spec = {
     ...job.spec,
     ttlSecondsAfterFinished: undefined,
@@ -188,21 +191,21 @@ export function resumingWrite(
   retention: Retention,
   now: Instant,
 ): JobWrite | undefined {
-  const step = withoutLoss(readJob(before), worker);
-  const write = step && reopeningWrite(before, step, retention, now);
-  if (!step?.state || !write?.next) return undefined;
+  const transition = withoutLoss(readJob(before), worker);
+  const write = transition && reopeningWrite(before, transition, retention, now);
+  if (!transition?.state || !write?.next) return undefined;
   return { ...write, next: { ...write.next, worker, ...inPhase("assigned") } };
 }
 
 function reopeningWrite(
   before: JobRecord,
-  step: Transition<WorkSpec>,
+  transition: Transition<WorkSpec>,
   retention: Retention,
   now: Instant,
 ): JobWrite | undefined {
-  if (step.outcome === "ignored" || step.state === undefined) return undefined;
-  const next = nextRecord(before, step.state, { step, isPlain: false, retention, now });
-  const { final } = finalOf(before, step.state);
+  if (transition.outcome === "ignored" || transition.state === undefined) return undefined;
+  const next = nextRecord(before, transition.state, { transition, isPlain: false, retention, now });
+  const { final } = finalOf(before, transition.state);
   return {
     before,
     next,
@@ -292,7 +295,7 @@ function nextRecord(
   record: JobRecord,
   state: WorkState,
   options: {
-    readonly step: Transition<WorkSpec>;
+    readonly transition: Transition<WorkSpec>;
     readonly isPlain: boolean;
     readonly retention: Retention;
     readonly now: Instant;
@@ -301,11 +304,11 @@ function nextRecord(
   },
 ): JobRecord {
   const { job } = state;
-  const { step, isPlain, retention, now, until } = options;
+  const { transition, isPlain, retention, now, until } = options;
   const { status } = job;
   const times = wakingAt(
     status,
-    isTerminalJob(status) ? expiryOf(state, retention) : step.wake?.at,
+    isTerminalJob(status) ? expiryOf(state, retention) : transition.wake?.at,
   );
   const base = { ...record, version: record.version + 1, status, ...times };
   if (isPlain) return { ...base, ...inPhase("finished"), endedAt: job.completedAt };

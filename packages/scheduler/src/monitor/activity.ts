@@ -8,12 +8,12 @@ export async function readSeries(
   range: ChartRange,
   work: string = ALL_HANDLERS,
 ): Promise<ActivitySeries> {
-  const { stepMs, since } = spanOf(RANGES[range], store.now());
-  const rows = await store.monitor.rollups({ stepMs, since }, work);
+  const { bucketMs, since } = spanOf(RANGES[range], store.now());
+  const rows = await store.monitor.rollups({ bucketMs, since }, work);
   const tallies = new Map(rows.map((row) => [row.at, [tallyOf(row)]]));
-  const starts = Array.from({ length: RANGES[range].count }, (_, i) => since + i * stepMs);
+  const starts = Array.from({ length: RANGES[range].count }, (_, i) => since + i * bucketMs);
   return {
-    stepMs,
+    stepMs: bucketMs,
     points: starts.map((at) => ({ at, ...activityOf(tallies.get(at) ?? []) })),
     total: activityOf(starts.flatMap((at) => tallies.get(at) ?? [])),
   };
@@ -26,12 +26,12 @@ export async function readRecent(
 ): Promise<ReadonlyMap<string, Activity>> {
   const now = store.now();
   const { monitor } = store;
-  const { stepMs, since } = spanOf({ ...RANGES.hour, count: minutes }, now);
-  // Every handler has a row for each step, so longer steps are read wherever they fit.
-  const longMs = RANGES.day.stepMs;
+  const { bucketMs, since } = spanOf({ ...RANGES.hour, count: minutes }, now);
+  // Every handler has a row for each bucket, so longer buckets are read wherever they fit.
+  const longMs = RANGES.day.bucketMs;
   const until = Math.ceil(since / longMs) * longMs;
-  const short = await monitor.rollups({ stepMs, since, until });
-  const long = await monitor.rollups({ stepMs: longMs, since: until });
+  const short = await monitor.rollups({ bucketMs, since, until });
+  const long = await monitor.rollups({ bucketMs: longMs, since: until });
   const rows = [...short.filter(({ at }) => at < until), ...long];
   const past = rows.filter(({ work, at }) => work !== ALL_HANDLERS && at <= now);
   const byHandler = [...Map.groupBy(past, ({ work }) => work)];

@@ -2,10 +2,10 @@ import type { WaitReason } from "@mesh/concurrency/internal";
 import { type Backlog, type BacklogCause, formatCount, inNamespace } from "@mesh/views";
 import { sumOf } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
-import type { Scope } from "../stores/flow.ts";
+import type { WorkGroup } from "../stores/flow.ts";
 
 /** Queued Jobs with one reason. `groupKey` is empty unless the cause lies in their group. */
-export interface Waiting extends Scope {
+export interface Waiting extends WorkGroup {
   readonly reason: WaitReason | "unknown";
   readonly count: number;
   readonly isEstimate: boolean;

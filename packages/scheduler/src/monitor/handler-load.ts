@@ -49,13 +49,13 @@ export async function readLoads(
   all: readonly HandlerFacts[],
 ): Promise<readonly HandlerLoad[]> {
   const { flow } = store;
-  const own = Map.groupBy(await flow.groupLimits(all.flatMap(activeGroups)), ({ work }) => work);
+  const own = Map.groupBy(await flow.groupLimits(all.flatMap(activeGroups)), ({ queue }) => queue);
   const isMetered = (queue: QueueEntry): boolean =>
     Boolean(
       limitsOf(queue).rateLimit ?? own.get(queue.name)?.some(({ limits }) => limits.rateLimit),
     );
   const metered = all.flatMap(({ queue }) => (isMetered(queue) ? queue.name : []));
-  const starts = Map.groupBy(await flow.starts([...new Set(metered)]), ({ work }) => work);
+  const starts = Map.groupBy(await flow.starts([...new Set(metered)]), ({ queue }) => queue);
   const handlers = all.map((facts) => ({
     facts,
     usages: usagesOf(facts, starts.get(facts.queue.name) ?? [], own.get(facts.queue.name) ?? []),
@@ -67,7 +67,7 @@ export async function readLoads(
       .flatMap(({ facts, usages }) => groupsToCheck(facts, usages));
     found.push(await flow.stalledGroups(groups, isShared));
   }
-  const stalled = Map.groupBy(found.flat(), ({ work }) => work);
+  const stalled = Map.groupBy(found.flat(), ({ queue }) => queue);
   const now = store.now();
   return handlers.map(({ facts, usages }) => {
     const keys = new Set(stalled.get(facts.queue.name)?.map(({ groupKey }) => groupKey));
@@ -85,7 +85,7 @@ const limitsOf = ({ limits = "{}" }: QueueEntry): FlowLimits => JSON.parse(limit
 function activeGroups({ queue, census, leases }: HandlerFacts): readonly Scope[] {
   const keys = new Set([...census.rows, ...leases].map(({ groupKey }) => groupKey));
   keys.delete(NO_GROUP);
-  return Array.from(keys, (groupKey) => ({ work: queue.name, groupKey }));
+  return Array.from(keys, (groupKey) => ({ queue: queue.name, groupKey }));
 }
 
 function usagesOf(
@@ -131,7 +131,7 @@ function groupsToCheck(
     .filter(([, { queued, running }]) => queued > 1 && running === 0)
     .sort(([, a], [, b]) => b.queued - a.queued)
     .filter(([key], rank) => withDelay.has(key) || (census.isEstimate && rank < CHECKED_GROUPS))
-    .map(([groupKey]) => ({ work: queue.name, groupKey }));
+    .map(([groupKey]) => ({ queue: queue.name, groupKey }));
 }
 
 function busiestGroups(facts: HandlerFacts, { groups }: Usages): readonly GroupLoad[] {

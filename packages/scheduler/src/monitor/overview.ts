@@ -44,8 +44,8 @@ export async function readOverview(store: InternalStore): Promise<Overview> {
   const records = await flow.handlers();
   const directory = queueDirectory(records);
   const declared = new Map(records.map(({ work, limits }) => [work, limits]));
-  const pauses = Map.groupBy(await flow.pauses(), ({ work }) => work);
-  const oldest = new Map((await store.waitingWorks()).map(({ work, since }) => [work, since]));
+  const pauses = Map.groupBy(await flow.pauses(), ({ queue }) => queue);
+  const oldest = new Map((await store.queuedWorks()).map(({ work, since }) => [work, since]));
   const recent = await readRecent(store, RANGES.hour.count);
   const now = store.now();
 

@@ -57,7 +57,7 @@ export async function readQueues(
   const censuses = await takeCensus(monitor, queued);
   const woken = Map.groupBy([...(await findWoken(store)).values()], ({ work }) => work);
   const whole = (await flow.pauses()).filter(({ groupKey }) => groupKey === NO_GROUP);
-  const pauses = Map.groupBy(whole, ({ work }) => work);
+  const pauses = Map.groupBy(whole, ({ queue }) => queue);
   const declared = new Set(records.flatMap(({ work, isQueueOnly }) => (isQueueOnly ? [] : work)));
   const undeclared = [...totals]
     .filter(([work, { pending, running }]) => pending + running > 0 && !declared.has(work))

@@ -35,7 +35,7 @@ export async function readRetryGroups(
 ): Promise<RetryGroups> {
   const { store } = runtime;
   const { monitor } = store;
-  const works = only === undefined ? (await store.waitingWorks()).map(({ work }) => work) : [only];
+  const works = only === undefined ? (await store.queuedWorks()).map(({ work }) => work) : [only];
   const found = (await countRequeued(monitor, works, MAX_EXAMINED)).filter(
     ({ count }) => count > 0,
   );

@@ -6,7 +6,7 @@ import { GRACE_MS } from "../inspect/overdue.ts";
 import { findWoken } from "../inspect/woken.ts";
 import { earliest, sumOf } from "../model/collections.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
-import type { WaitingWork } from "../model/records.ts";
+import type { QueuedWork } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { readRecent } from "./activity.ts";
@@ -39,7 +39,7 @@ const MAX_EXAMINED = 2_000;
  */
 export async function findUnserved(
   runtime: Runtime,
-  waiting: readonly WaitingWork[],
+  waiting: readonly QueuedWork[],
 ): Promise<readonly Attention[]> {
   const { store } = runtime;
   const leases = await store.flow.leases();

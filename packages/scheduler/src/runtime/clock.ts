@@ -1,4 +1,4 @@
-import { nextTurn } from "../model/real-timers.ts";
+import { yieldToIo } from "../model/real-timers.ts";
 
 /** Node.js fires a timer with a longer delay at once. */
 export const MAX_TIMER_MS = 2 ** 31 - 1;
@@ -24,7 +24,7 @@ export const systemClock: Clock = {
     const timer = setTimeout(run, Math.min(delayMs, MAX_TIMER_MS));
     return () => clearTimeout(timer);
   },
-  yield: nextTurn,
+  yield: yieldToIo,
   random: () => Math.random(),
 };
 

@@ -9,7 +9,7 @@ import type {
   WorkDefinition,
 } from "../model/handler.ts";
 import type { EnqueueOptions, WorkByName } from "../model/handler-context.ts";
-import type { RunFacts } from "../model/job-state.ts";
+import type { JobFacts } from "../model/job-state.ts";
 import type { JobRecord, KeptRecords } from "../model/records.ts";
 import type { WorkSpec } from "../model/spec.ts";
 import type { Scrub } from "../model/values.ts";
@@ -118,7 +118,7 @@ export interface Definitions {
   /** The defaults of a handler of this process. */
   defaultsOf(work: string): JobDefaults | undefined;
   /** That fact of a new Job. Undefined if a worker is known to have declared its handler. */
-  awaitsDefaults(job: Pick<WorkSpec, "work" | "backoffLimit">): RunFacts["awaitsDefaults"];
+  awaitsDefaults(job: Pick<WorkSpec, "work" | "backoffLimit">): JobFacts["awaitsDefaults"];
   /** The limits in force for a queue, or for a handler's queue, as of the last `declare`. */
   limitsOf(name: string): FlowLimits;
   /** Refuses the name of a queue, and an input that its schema refuses. Undefined without one. */

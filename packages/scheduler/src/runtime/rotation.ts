@@ -1,8 +1,8 @@
-// Workers with the same handlers take turns, so that the cost to the database follows the Jobs and
+// Workers with the same handlers work in shifts, so that the cost to the database follows the Jobs and
 // not the workers. Each announces whether it is available, and all keep the same sorted list of
 // members. A notification's ticket, or the number of a time slot, is an index into that list.
 //
-// A turn is only a hint. A worker that is not a member acts on every notification, and the polls
+// A shift is only a hint. A worker that is not a member acts on every notification, and the polls
 // find what a dead member or a lost message has left.
 
 import { createHash } from "node:crypto";
@@ -13,11 +13,11 @@ import type { Runtime } from "./context.ts";
 import { type Loop, startLoop } from "./loop.ts";
 
 /** One member polls in each slot. A dead one doubles the gap, which must stay under two seconds. */
-export const POLL_TURN_MS = 900;
+export const POLL_SHIFT_MS = 900;
 /** One member does the upkeep for so many slots. Members repeat their announcements as often. */
 const UPKEEP_SLOTS = 11;
-const UPKEEP_TURN_MS = UPKEEP_SLOTS * POLL_TURN_MS;
-const MEMBERSHIP_MS = 1.5 * UPKEEP_TURN_MS;
+const UPKEEP_SHIFT_MS = UPKEEP_SLOTS * POLL_SHIFT_MS;
+const MEMBERSHIP_MS = 1.5 * UPKEEP_SHIFT_MS;
 /** How long Jobs wait for their worker's announcement, which an outage or a full pool delays. */
 export const LEAVE_MS = 200;
 
@@ -26,12 +26,12 @@ export interface Rotation {
   readonly isShared: boolean;
   /** Whether this worker is one of several members. */
   hasPeers(): boolean;
-  /** Without a ticket, it is everyone's turn. */
-  hasTurn(ticket: number | undefined): boolean;
-  hasUpkeepTurn(): boolean;
+  /** Without a ticket, it is everyone's shift. */
+  isOnDuty(ticket: number | undefined): boolean;
+  isOnUpkeepDuty(): boolean;
   /** Calls `poll` in each slot of this worker. */
   onPoll(poll: () => void): void;
-  /** Takes note of a notification about Jobs, whoever has its turn. */
+  /** Takes note of a notification about Jobs, whoever has its shift. */
   noteTicket(ticket: number | undefined): void;
   /**
    * A worker that cannot keep up leaves the rotation, and the next member polls at once. With
@@ -41,10 +41,10 @@ export interface Rotation {
   /** While this worker is leaving: resolves once that is sent, or after `LEAVE_MS`. */
   leaving(): Promise<void> | undefined;
   /**
-   * Starts a loop that one worker can run for all, and so polls only in this worker's turns. With
-   * `isOnlyInTurn`, a later time that the pass returns is also left to the worker of that turn.
+   * Starts a loop that one worker can run for all, and so polls only in this worker's shifts. With
+   * `isOnlyOnDuty`, a later time that the pass returns is also left to the worker of that shift.
    */
-  startUpkeep(pass: Pass, options?: { readonly isOnlyInTurn: boolean }): Loop;
+  startUpkeep(pass: Pass, options?: { readonly isOnlyOnDuty: boolean }): Loop;
   stop(): Promise<void>;
 }
 
@@ -89,13 +89,13 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
 
   const hasPeers = (): boolean => members.length > 1 && heardAt.has(id);
   const memberAt = (index: number): string | undefined => members[index % members.length];
-  /** The next member also takes the turns of an unconfirmed one. */
+  /** The next member also takes the shifts of an unconfirmed one. */
   const isAt = (index: number): boolean =>
     memberAt(index) === id || (memberAt(index) === unconfirmed && memberAt(index + 1) === id);
-  const hasTurn: Rotation["hasTurn"] = (ticket) =>
+  const isOnDuty: Rotation["isOnDuty"] = (ticket) =>
     ticket === undefined || !hasPeers() || isAt(ticket);
-  const slot = (): number => Math.round(now() / POLL_TURN_MS);
-  const hasUpkeepTurn = (): boolean => (memberAt(Math.floor(slot() / UPKEEP_SLOTS)) ?? id) === id;
+  const slot = (): number => Math.round(now() / POLL_SHIFT_MS);
+  const isOnUpkeepDuty = (): boolean => (memberAt(Math.floor(slot() / UPKEEP_SLOTS)) ?? id) === id;
 
   const sendAll = async (): Promise<void> => {
     for (const [key, message] of unsent) {
@@ -129,7 +129,7 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
       team = works && { works, name: digestOf(works) };
       announce("join");
     }
-    // The last member has nobody to pass its turn to.
+    // The last member has nobody to pass its shift to.
     if (isAnnounced && !isAvailable && members.some((member) => member !== id)) leave(isCaughtUp);
     if (!isAnnounced && isAvailable) announce("available");
   };
@@ -159,13 +159,13 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
     members = members.filter((member) => heardAt.has(member));
     update();
     if (isAnnounced && ticks % UPKEEP_SLOTS === 0) announce("available");
-    if (hasTurn(slot())) polls.emit();
-    if (ticks - upkeepTick < UPKEEP_SLOTS || !hasUpkeepTurn()) return;
+    if (isOnDuty(slot())) polls.emit();
+    if (ticks - upkeepTick < UPKEEP_SLOTS || !isOnUpkeepDuty()) return;
     upkeepTick = ticks;
     for (const loop of upkeep) loop.wake();
   };
   const scheduleTick = (): void => {
-    cancelTick = clock.after((slot() + 1) * POLL_TURN_MS - now(), beginSlot);
+    cancelTick = clock.after((slot() + 1) * POLL_SHIFT_MS - now(), beginSlot);
   };
 
   const unlisten = channel?.listen(receive);
@@ -173,8 +173,8 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
   return {
     isShared: channel !== undefined,
     hasPeers,
-    hasTurn,
-    hasUpkeepTurn,
+    isOnDuty,
+    isOnUpkeepDuty,
     onPoll: polls.listen,
     noteTicket(ticket) {
       lastHeard = String(ticket);
@@ -184,13 +184,13 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
       update(options?.isCaughtUp);
     },
     leaving: () => leaving,
-    startUpkeep(pass, { isOnlyInTurn } = { isOnlyInTurn: false }) {
+    startUpkeep(pass, { isOnlyOnDuty } = { isOnlyOnDuty: false }) {
       if (channel === undefined) return startLoop(runtime, pass, clock);
-      const inTurn: Pass = async () => {
+      const onDuty: Pass = async () => {
         const at = (await pass()) ?? Infinity;
-        return at <= now() || (hasUpkeepTurn() && at < now() + UPKEEP_TURN_MS) ? at : undefined;
+        return at <= now() || (isOnUpkeepDuty() && at < now() + UPKEEP_SHIFT_MS) ? at : undefined;
       };
-      const loop = startLoop(runtime, isOnlyInTurn ? inTurn : pass, clock, Infinity);
+      const loop = startLoop(runtime, isOnlyOnDuty ? onDuty : pass, clock, Infinity);
       upkeep.add(loop);
       return loop;
     },

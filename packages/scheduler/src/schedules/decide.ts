@@ -164,12 +164,17 @@ function advance(
   event: Parameters<typeof advanceJob>[2],
 ): RunUpdate {
   const { before } = run;
-  const { step, write } = advanceJob(run.write?.next ?? before, run.state, event, retention);
+  const { transition, write } = advanceJob(run.write?.next ?? before, run.state, event, retention);
   if (write === undefined) return run;
   // Two steps are one write of the record that was read.
   const next = write.next && { ...write.next, version: before.version + 1 };
-  const events = [...run.events, ...jobEvents(run.state, step, event.at)];
-  return { before, state: step.state ?? run.state, write: { ...write, before, next }, events };
+  const events = [...run.events, ...jobEvents(run.state, transition, event.at)];
+  return {
+    before,
+    state: transition.state ?? run.state,
+    write: { ...write, before, next },
+    events,
+  };
 }
 
 function nextRecord(

@@ -47,7 +47,7 @@ import type { Runtime } from "../runtime/context.ts";
 import { checkCronJob, checkSize } from "../validation/input.ts";
 import { instantOf, optionalInstantOf } from "../validation/instants.ts";
 import { spanOf } from "./preview.ts";
-import { cancelWaitingRuns, removalOf } from "./removal.ts";
+import { cancelUnstartedRuns, removalOf } from "./removal.ts";
 
 /** A schedule and what each of its runs does: the fields of a CronJob manifest. */
 export interface CronJob extends ScheduleSpec {
@@ -370,7 +370,7 @@ export async function removeSchedule(
     },
     transaction,
   );
-  if (transaction === undefined) await cancelWaitingRuns(runtime, removed);
+  if (transaction === undefined) await cancelUnstartedRuns(runtime, removed);
 }
 
 /** The options of `suspendAll`. */

@@ -211,11 +211,11 @@ export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<st
   const withAnySize = { ...runtime, maxInputBytes: MAX_INPUT_BYTES };
   for (const again of repeatNames(id, MAX_RUNS)) {
     let next = recordOfJob(withAnySize, { ...asked, id: again, unique }, namespace);
-    if (failure) next = { ...next, run: JSON.stringify({ ...factsOf(next), failure }) };
+    if (failure) next = { ...next, facts: JSON.stringify({ ...factsOf(next), failure }) };
     // It takes its turn among the Jobs of the key, but replaces no newer request.
     if (debounce !== undefined) {
-      const run = JSON.stringify({ ...factsOf(next), debounce });
-      next = { ...next, run, flow: { ...flowOf(record), uniqueKey: undefined } };
+      const facts = JSON.stringify({ ...factsOf(next), debounce });
+      next = { ...next, facts, flow: { ...flowOf(record), uniqueKey: undefined } };
     }
     // Only a flow transaction makes a unique Job wait for a stopping one with its key.
     const added = await (unique === undefined

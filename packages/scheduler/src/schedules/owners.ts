@@ -7,7 +7,7 @@ import { scheduleLabel } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { CronJobInput, Edited, PlannedEdit, PreparedSchedule } from "./edit.ts";
 import { emitPassedOver, planEdit, prepareSchedule, warningsOf } from "./edit.ts";
-import { cancelWaitingRuns, removalOf } from "./removal.ts";
+import { cancelUnstartedRuns, removalOf } from "./removal.ts";
 
 /** Applies one schedule as `sync` does, and removes none. A restored one counts as created. */
 export async function applyOwned(
@@ -47,7 +47,7 @@ export async function pruneOwned(
     const changes = planRemovals(runtime, stored, new Set(keep));
     return { answer: changes, changes };
   });
-  for (const { record } of removals) await cancelWaitingRuns(runtime, record);
+  for (const { record } of removals) await cancelUnstartedRuns(runtime, record);
   return removals.map(({ record }) => record.name).sort();
 }
 

@@ -12,7 +12,7 @@ import {
 import { runKeysOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideFacts } from "./decide.ts";
-import { isWaitingRun } from "./removal.ts";
+import { isUnstartedRun } from "./removal.ts";
 
 /** What becomes of the occurrences that are due now. */
 export interface SchedulePreview {
@@ -85,7 +85,7 @@ export async function previewRemoval(
   if (facts === undefined) return { cancelledCount: 0, continuing: [] };
   const active = facts.runs.filter(isActive);
   const blocked = await store.blockedRuns([facts.record], Number.MAX_SAFE_INTEGER);
-  const continuing = active.filter((run) => !isWaitingRun(run));
+  const continuing = active.filter((run) => !isUnstartedRun(run));
   return { cancelledCount: active.length - continuing.length + blocked.length, continuing };
 }
 

@@ -18,7 +18,7 @@ const PAGE = 100;
 /** After this many rounds that cancel nothing, the rest is left to the schedule's next wake. */
 const MAX_IDLE_ROUNDS = 3;
 
-/** The record of a schedule that is removed now. Once it is stored, call `cancelWaitingRuns`. */
+/** The record of a schedule that is removed now. Once it is stored, call `cancelUnstartedRuns`. */
 export function removalOf(
   { store, keep }: Runtime,
   { record, runs }: ScheduleFacts,
@@ -29,7 +29,7 @@ export function removalOf(
 }
 
 /** Cancels the waiting runs of a stored schedule, if it is removed and their time has come. */
-export async function cancelWaitingRuns(runtime: Runtime, record: ScheduleRecord): Promise<void> {
+export async function cancelUnstartedRuns(runtime: Runtime, record: ScheduleRecord): Promise<void> {
   const { store } = runtime;
   if (store.now() < cancelsRunsAt(record, runtime)) return;
   for (const keys of await loadableBatches(store, runKeysOf(record), PAGE)) {
@@ -39,7 +39,7 @@ export async function cancelWaitingRuns(runtime: Runtime, record: ScheduleRecord
 }
 
 /** Whether the removal of its schedule cancels this run. An unreadable one is left alone. */
-export function isWaitingRun(run: JobRecord): boolean {
+export function isUnstartedRun(run: JobRecord): boolean {
   try {
     return awaitsAttempt(readJob(run));
   } catch (error) {
@@ -63,8 +63,8 @@ export function decideRemoved(runtime: Runtime, facts: ScheduleFacts): ScheduleC
     return { record: { ...turns.record, wakeAt, waitsForRun: true }, writes: turns.writes };
   }
   if (now < cancelsAt && !runs.every(isFinished)) return { record: wakingAt(cancelsAt) };
-  // `cancelWaitingRuns` follows this decision, and the wake repeats it after a crash.
-  if (runs.some(isWaitingRun)) return { record: wakingAt(now + RECHECK_MS) };
+  // `cancelUnstartedRuns` follows this decision, and the wake repeats it after a crash.
+  if (runs.some(isUnstartedRun)) return { record: wakingAt(now + RECHECK_MS) };
   const expiresAt = (record.deletedAt ?? now) + runtime.keep.ledgerMs;
   return { record: { ...wakingAt(expiresAt), blockedBy: undefined }, isRemoved: expiresAt <= now };
 }
@@ -76,7 +76,7 @@ async function cancelAll(
 ): Promise<void> {
   const { store } = runtime;
   for (let idleRounds = 0; idleRounds < MAX_IDLE_ROUNDS; ) {
-    const waiting = await unlockedOf(store, (await load()).filter(isWaitingRun));
+    const waiting = await unlockedOf(store, (await load()).filter(isUnstartedRun));
     if (waiting.length === 0) return;
     const event = { type: "cancelRequested", at: store.now(), message: REMOVED_SCHEDULE } as const;
     const events = waiting.map((record) => ({ record, state: readJob(record), event }));

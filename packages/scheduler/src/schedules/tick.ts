@@ -7,7 +7,7 @@ import { scheduleFields, scheduleLabel } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideFacts } from "./decide.ts";
 import { blockingOverrun, describeOverrun } from "./overrun.ts";
-import { cancelWaitingRuns, decideRemoved } from "./removal.ts";
+import { cancelUnstartedRuns, decideRemoved } from "./removal.ts";
 
 /** The most schedules that one transaction decides, and after how many runs it decides no more. */
 const PAGE = 200;
@@ -51,7 +51,7 @@ export function scheduleDecider(runtime: Runtime): () => Promise<Instant | undef
       for (const event of events) emit(event);
       await applyLimitsOfDecided(runtime, changes);
       for (const { record } of changes) {
-        if (record.deletedAt !== undefined) await cancelWaitingRuns(runtime, record);
+        if (record.deletedAt !== undefined) await cancelUnstartedRuns(runtime, record);
       }
     }
     const isTaken = count === 0 && nextAt !== undefined && nextAt <= store.now();

@@ -74,7 +74,7 @@ export function startBackground(runtime: Runtime, options: WorkerOptions): Backg
     if (topic === "jobs") {
       worker.wake(works, ticket);
       const needsPass = works?.some((name) => name === HAS_DEPENDENCIES || name === HAS_NOTICES);
-      if ((needsPass ?? true) && rotation.hasTurn(ticket)) resolver.wake();
+      if ((needsPass ?? true) && rotation.isOnDuty(ticket)) resolver.wake();
       else resolver.noteChange();
     }
     if (topic === "changes") worker.renewSoon();
@@ -87,11 +87,11 @@ export function startBackground(runtime: Runtime, options: WorkerOptions): Backg
     rotation.startUpkeep(scheduleDecider(runtime)),
   );
   const resolver = startResolver(runtime, { rotation });
-  const deadlines = rotation.startUpkeep(() => applyDeadlines(runtime), { isOnlyInTurn: true });
+  const deadlines = rotation.startUpkeep(() => applyDeadlines(runtime), { isOnlyOnDuty: true });
   const retention = rotation.startUpkeep(() => applyRetention(runtime, EXPIRY_LAG_MS), {
-    isOnlyInTurn: true,
+    isOnlyOnDuty: true,
   });
-  const unknown = rotation.startUpkeep(unknownWork(runtime, handlers), { isOnlyInTurn: true });
+  const unknown = rotation.startUpkeep(unknownWork(runtime, handlers), { isOnlyOnDuty: true });
   const endGauges = runtime.telemetry?.observe?.(runtime);
   return {
     worker,

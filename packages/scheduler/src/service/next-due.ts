@@ -44,7 +44,7 @@ export async function nextStartAt(
   reports: ReadonlyMap<string, QueueReport | undefined>,
   at: Instant,
 ): Promise<Instant | undefined> {
-  const waiting = (await store.waitingWorks()).filter(({ work }) => reports.has(work));
+  const waiting = (await store.queuedWorks()).filter(({ work }) => reports.has(work));
   return earliest(
     waiting.map(({ work, since }) => {
       const report = reports.get(work);

@@ -14,7 +14,7 @@ import { createCanceller } from "../manage/canceller.ts";
 import type { JobHandlers, WorkByName } from "../model/handler-context.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { systemClock } from "../runtime/clock.ts";
-import { turns } from "../runtime/turns.ts";
+import { mutex } from "../runtime/mutex.ts";
 import { internalOf } from "../stores/store.ts";
 import { enlist } from "../worker/presence.ts";
 import {
@@ -78,7 +78,7 @@ export function createScheduler<W extends WorkByName>(options: SchedulerOptions<
   let drainEndsAt = Infinity;
 
   /** Serializes `start` and `stop`. */
-  const inTurn = turns();
+  const exclusively = mutex();
 
   const runtime = withRecorder({ ...runtimeOf(options, definitions), calls: () => scheduler });
   const { open, openNow, abandonOpening, close } = storeOpener(runtime);
@@ -125,7 +125,7 @@ export function createScheduler<W extends WorkByName>(options: SchedulerOptions<
     async start(settings = {}) {
       checkStart(settings);
       const { concurrency = 10, prefetch } = settings;
-      await inTurn(async () => {
+      await exclusively(async () => {
         handler.reopen();
         running?.worker.configure(settings);
         const before = stops;
@@ -158,7 +158,7 @@ export function createScheduler<W extends WorkByName>(options: SchedulerOptions<
       void abandonOpening();
       // Not in turn, so that a later call can cut the drain of an earlier one short.
       const stopping = Promise.all([running?.stop(drainMs), runner.stop(drainMs)]);
-      await inTurn(
+      await exclusively(
         async () => {
           stops += 1;
           handler.close();

@@ -7,7 +7,10 @@ import { factsOf, storedState } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
 
 /** What a parent reads of a child. `history` is left out for one that has succeeded. */
-export type ChildRow = Pick<JobRecord, "id" | "status" | "run" | "result" | "history" | "endedAt">;
+export type ChildRow = Pick<
+  JobRecord,
+  "id" | "status" | "facts" | "result" | "history" | "endedAt"
+>;
 
 export interface ChildSummary {
   /** The child's position in the list that was passed to `children`. */

@@ -3,7 +3,7 @@ import { isCallError, typeError } from "../errors/errors.ts";
 import type { NewsListener, StoreWarning, Topic } from "./notifications.ts";
 
 /** Runs one SQL statement and returns its rows, in a transaction or with its own commit. */
-export type Run = (text: string, values: readonly unknown[]) => Promise<readonly Row[]>;
+export type Exec = (text: string, values: readonly unknown[]) => Promise<readonly Row[]>;
 
 export type Statement = readonly [text: string, values: readonly unknown[]];
 
@@ -15,27 +15,27 @@ export interface Database extends Dialect {
   now(): Instant;
   readonly writers: number;
   /** Runs one statement in a transaction of its own. */
-  readonly run: Run;
-  /** Like `run`, but on a reserved connection, so that a busy pool delays no lease renewal. */
-  readonly urgent: Run;
+  readonly exec: Exec;
+  /** Like `exec`, but on a reserved connection, so that a busy pool delays no lease renewal. */
+  readonly urgent: Exec;
   /**
-   * Commits all that `work` sends, or nothing. `work` may be called again after a lost race.
+   * Commits all that `body` sends, or nothing. `body` may be called again after a lost race.
    * A migration has no statement timeout, and is retried until it gets its locks.
    */
   transact<T>(
-    work: (run: Run) => Promise<T>,
+    body: (exec: Exec) => Promise<T>,
     options?: { readonly isMigration: boolean },
   ): Promise<T>;
   /**
-   * `run` and `transact` for an enqueue, which can block on an id or key that an open transaction
+   * `exec` and `transact` for an enqueue, which can block on an id or key that an open transaction
    * has inserted. While it waits, other calls still get a connection. A batch of several calls
    * (`isOneCall` is false) fails instead of waiting.
    */
-  forEnqueue?(isOneCall: boolean): Pick<Database, "run" | "transact">;
+  forEnqueue?(isOneCall: boolean): Pick<Database, "exec" | "transact">;
   /** Sends independent statements and then notifications, in a transaction. */
-  sendAll(run: Run, statements: readonly Statement[], topics: readonly Topic[]): Promise<void>;
-  /** Returns a `Run` that sends its statements in the caller's transaction. */
-  within(transaction: unknown): Run;
+  sendAll(exec: Exec, statements: readonly Statement[], topics: readonly Topic[]): Promise<void>;
+  /** Returns a `Exec` that sends its statements in the caller's transaction. */
+  within(transaction: unknown): Exec;
   onNews(listener: NewsListener): () => void;
   readonly onWarning?: ((listener: (warning: StoreWarning) => void) => () => void) | undefined;
   /**
@@ -43,10 +43,10 @@ export interface Database extends Dialect {
    */
   grew(rows: number): void;
   /**
-   * Notifies every process, once what was written with `run` is committed. It rejects only within a
+   * Notifies every process, once what was written with `exec` is committed. It rejects only within a
    * transaction, because a failed statement has then aborted that transaction.
    */
-  notify(topic: Topic, run?: Run, works?: readonly string[]): Promise<void>;
+  notify(topic: Topic, exec?: Exec, works?: readonly string[]): Promise<void>;
 }
 
 /** Maps each field of a record to the name and SQL type of its column. */

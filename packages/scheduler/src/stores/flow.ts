@@ -38,9 +38,15 @@ export interface WorkerRecord {
   readonly expiresAt: Instant;
 }
 
-/** A group of a handler, or with an empty `groupKey` the whole handler. */
-export interface Scope {
+/** The Jobs of one handler in one group. */
+export interface WorkGroup {
   readonly work: string;
+  readonly groupKey: string;
+}
+
+/** A group of a queue, or with an empty `groupKey` the whole queue. */
+export interface Scope {
+  readonly queue: string;
   readonly groupKey: string;
 }
 
@@ -49,7 +55,7 @@ export interface WorkPause {
   readonly reason?: string | undefined;
 }
 
-/** The limits that a group has of its own. `work` is the name of its queue. */
+/** The limits that a group has of its own. */
 export interface GroupLimitsRecord extends Scope {
   readonly limits: GroupLimits;
 }
@@ -79,7 +85,7 @@ export interface HandlerState extends Pick<HandlerRecord, "limits"> {
 }
 
 /** A Job's group and worker, while it holds a lease. */
-export interface LeasedJob extends JobKey, Scope {
+export interface LeasedJob extends JobKey, WorkGroup {
   readonly worker: string;
 }
 
@@ -107,7 +113,7 @@ export interface FlowTransaction {
   ): Promise<readonly RateStarts[]>;
   addStarts(work: string, starts: readonly RateStarts[]): Promise<void>;
   /**
-   * The ids of the Jobs that `job` may have to wait for: the first waiting Job of its group
+   * The ids of the Jobs that `job` may have to wait for: the first queued Job of its group
    * (`inGroup`), and an earlier or running Job with the same debounce key (`sameKey`). Without
    * `isOrdered`, a store may omit `inGroup`.
    */
@@ -161,7 +167,7 @@ export interface FlowTransaction {
     options?: { readonly locks: boolean },
   ): Promise<readonly (JobKey & { readonly laterId: string })[]>;
   /**
-   * Overwrites the spec, `run`, history and due time of waiting Jobs, or the spec of Jobs that were
+   * Overwrites the spec, facts, history and due time of queued Jobs, or the spec of Jobs that were
    * just claimed. Returns the keys of those without a version conflict.
    */
   replace(jobs: readonly JobRecord[]): Promise<readonly JobKey[]>;
@@ -181,11 +187,11 @@ export type QueueReads = Pick<
 
 export interface FlowStore {
   /**
-   * Runs `work` in the caller's transaction if there is one, or else in a new one. `insert` marks
+   * Runs `body` in the caller's transaction if there is one, or else in a new one. `insert` marks
    * an enqueue, which waits for locks as `store.insertJobs` does with that option.
    */
   transact<T>(
-    work: (tx: FlowTransaction) => Promise<T>,
+    body: (tx: FlowTransaction) => Promise<T>,
     transaction?: unknown,
     insert?: { readonly isOneCall: boolean; readonly kept?: KeptJobs | undefined },
   ): Promise<T>;
@@ -229,7 +235,7 @@ export interface FlowStore {
   /** The starts that count against the rate limits of these queues now. */
   starts(queues: readonly string[]): Promise<readonly (Scope & RateStarts)[]>;
   /**
-   * The `groups` whose first waiting Job, in enqueue order, is not due yet. Each `work` is the name
+   * The `groups` whose first queued Job, in enqueue order, is not due yet. Each `queue` is the name
    * of a queue, and these must be all shared or all unshared.
    */
   stalledGroups(groups: readonly Scope[], isShared: boolean): Promise<readonly Scope[]>;

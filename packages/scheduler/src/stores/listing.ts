@@ -54,11 +54,11 @@ export interface Occurrence extends Pick<LedgerRecord, "scheduleUid" | "lastAt">
   readonly namespace: string;
 }
 
-/** Time buckets of `stepMs` each, from `from` (inclusive) to `to` (exclusive). */
-export interface Steps {
+/** Time buckets of `bucketMs` each, from `from` (inclusive) to `to` (exclusive). */
+export interface Buckets {
   readonly from: Instant;
   readonly to: Instant;
-  readonly stepMs: number;
+  readonly bucketMs: number;
 }
 
 /** The count of a schedule's occurrences that fall in one time bucket and have the same outcome. */

@@ -329,8 +329,8 @@ async function holdJobs(
 function expiryOf({ perSeconds }: Rate, now: Instant, startsAtOnce: boolean | undefined): Instant {
   const windowMs = perSeconds * 1000;
   const marginMs = startsAtOnce ? 0 : Math.min(windowMs * RATE_MARGIN.fraction, RATE_MARGIN.maxMs);
-  const stepMs = startsAtOnce ? 1 : Math.ceil(windowMs / RATE_ROWS);
-  return Math.ceil((now + windowMs + marginMs) / stepMs) * stepMs;
+  const bucketMs = startsAtOnce ? 1 : Math.ceil(windowMs / RATE_ROWS);
+  return Math.ceil((now + windowMs + marginMs) / bucketMs) * bucketMs;
 }
 
 function reportsOf({ request, now }: Claim, queues: readonly QueueClaim[]): readonly QueueReport[] {

@@ -2,7 +2,7 @@ import { decideStarts, type FlowUsage, type StartDecision } from "@mesh/concurre
 import { compareQueued, type QueuePosition } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { NO_GROUP } from "../model/flow-keys.ts";
-import type { HandlerState, Scope } from "./flow.ts";
+import type { HandlerState, WorkGroup } from "./flow.ts";
 import type { Usage } from "./usage.ts";
 
 // Step 4 of `local-claim.ts`: choosing the Jobs. The groups of a queue take turns (round-robin),
@@ -44,7 +44,7 @@ export interface TurnPage {
   readonly isPartial: boolean;
 }
 
-export interface Candidate extends QueuePosition, Scope {
+export interface Candidate extends QueuePosition, WorkGroup {
   readonly bytes: number;
 }
 

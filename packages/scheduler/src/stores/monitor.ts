@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
 import type { JobRecord } from "../model/records.ts";
 import type { RollupSpan } from "../model/tally.ts";
-import type { Scope } from "./flow.ts";
+import type { WorkGroup } from "./flow.ts";
 
 /** The part of a store behind the dashboard's overview and the metrics. */
 export interface MonitorStore {
@@ -47,7 +47,7 @@ export interface MonitorStore {
  */
 export const SHUFFLE = { step: 46_368, period: 75_025 } as const;
 
-export interface QueuedCount extends Scope {
+export interface QueuedCount extends WorkGroup {
   /**
    * Why the Jobs wait, judged by their rows and not by limits. `ordered` is a run that waits for an
    * earlier run of its schedule.
@@ -82,12 +82,12 @@ export interface RequeuedCount {
 
 /** The statistics of one handler, or of all if `work` is empty, for the time bucket from `at`. */
 export interface Rollup {
-  readonly stepMs: number;
+  readonly bucketMs: number;
   readonly at: Instant;
   readonly work: string;
   /** JSON. */
   readonly tally: string;
 }
 
-export const rollupKey = ({ stepMs, at, work }: Omit<Rollup, "tally">): string =>
-  `${stepMs} ${at} ${work}`;
+export const rollupKey = ({ bucketMs, at, work }: Omit<Rollup, "tally">): string =>
+  `${bucketMs} ${at} ${work}`;

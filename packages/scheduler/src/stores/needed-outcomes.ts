@@ -72,6 +72,6 @@ export function entryOfDeleted(child: JobRecord): JobDataEntry | undefined {
 /** Rebuilds the fields that a parent reads of a deleted child, from its `entryOfDeleted`. */
 export function rowOfDeleted(entry: Omit<JobDataEntry, "kind">): ChildRow & { endedAt: Instant } {
   const [, , index, id = ""] = entry.name.split("\n");
-  const run = `{"parent":{"index":${index}}}`;
-  return { id, status: "succeeded", run, result: entry.value || undefined, endedAt: entry.at };
+  const facts = `{"parent":{"index":${index}}}`;
+  return { id, status: "succeeded", facts, result: entry.value || undefined, endedAt: entry.at };
 }

@@ -24,13 +24,13 @@ export const HAS_NOTICES = "\t";
 export const EVERY_WORKER = "\n";
 
 /** Encodes, for a notification's list of handlers, that this queue or group was paused. */
-export const pauseNotice = ({ work, groupKey }: Scope): string => `\r${work}\r${groupKey}`;
+export const pauseNotice = ({ queue, groupKey }: Scope): string => `\r${queue}\r${groupKey}`;
 
 /** Decodes the paused queues and groups from a notification's list of handlers. */
 export const pausesIn = (works: readonly string[] = []): readonly Scope[] =>
   works.flatMap((name) => {
-    const [, work, groupKey] = /^\r([^\r]+)\r(.*)$/s.exec(name) ?? [];
-    return work === undefined || groupKey === undefined ? [] : { work, groupKey };
+    const [, queue, groupKey] = /^\r([^\r]+)\r(.*)$/s.exec(name) ?? [];
+    return queue === undefined || groupKey === undefined ? [] : { queue, groupKey };
   });
 
 /** Broadcasts messages between workers. All get them in the same order, including the sender. */

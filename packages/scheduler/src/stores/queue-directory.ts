@@ -65,7 +65,7 @@ export function queueDirectory(records: readonly HandlerRecord[]): QueueDirector
 }
 
 /** Selects the pauses or leases that are stored under the queue's name or one of its handlers. */
-export function ofQueue<T extends { readonly work: string }>(
+export function ofQueue<T>(
   { name, handlers }: QueueEntry,
   byWork: ReadonlyMap<string, readonly T[]>,
 ): readonly T[] {

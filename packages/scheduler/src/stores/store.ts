@@ -9,15 +9,16 @@ import type {
   KeptRecords,
   LedgerRecord,
   Pause,
+  QueuedWork,
   ScheduleChange,
   ScheduleFacts,
   ScheduleRecord,
-  WaitingWork,
 } from "../model/records.ts";
 import type { Exchange } from "./exchange.ts";
-import type { FlowStore, Scope } from "./flow.ts";
+import type { FlowStore, WorkGroup } from "./flow.ts";
 import type { JobDataStore } from "./job-data.ts";
 import type {
+  Buckets,
   DueSchedule,
   IndexedFailureGroup,
   JobFilter,
@@ -28,7 +29,6 @@ import type {
   RunCount,
   RunFilter,
   ScheduleFilter,
-  Steps,
 } from "./listing.ts";
 import type { MonitorStore } from "./monitor.ts";
 import type { NewsListener, PeerChannel, StoreWarning } from "./notifications.ts";
@@ -113,7 +113,7 @@ export interface InternalStore extends Store {
    * Returns up to `limit` groups with due Jobs that sort after `after`. As a repair, it puts back
    * any of these groups that could start a Job but is missing from its queue's round-robin.
    */
-  wakeGroups(after: Scope, limit: number): Promise<readonly Scope[]>;
+  wakeGroups(after: WorkGroup, limit: number): Promise<readonly WorkGroup[]>;
   /** Returns claimed Jobs whose lease has expired. */
   lapsedJobs(
     works: readonly string[],
@@ -150,8 +150,8 @@ export interface InternalStore extends Store {
   latestRuns(keys: readonly JobKey[]): Promise<readonly JobKey[]>;
   /** Deletes a page of expired ledger rows and evidence. Returns true if more may be left. */
   pruneHistory(keep: KeptRecords, limit: number): Promise<boolean>;
-  /** Lists the handler names that have waiting Jobs. A store may leave out those in `except`. */
-  waitingWorks(except?: readonly string[]): Promise<readonly WaitingWork[]>;
+  /** Lists the handler names that have queued Jobs. A store may leave out those in `except`. */
+  queuedWorks(except?: readonly string[]): Promise<readonly QueuedWork[]>;
   /** Lists the Jobs that match the filter, the newest first. */
   listJobs(filter: JobFilter): Promise<readonly JobRecord[]>;
   /**
@@ -230,7 +230,7 @@ export interface InternalStore extends Store {
   /** Lists occurrences, newest first, each with its schedule and with its Job if that is stored. */
   listRuns(filter: RunFilter): Promise<readonly ListedRun[]>;
   /** Counts the outcomes of these schedules' occurrences in time buckets. */
-  countRuns(scheduleUids: readonly string[], steps: Steps): Promise<readonly RunCount[]>;
+  countRuns(scheduleUids: readonly string[], steps: Buckets): Promise<readonly RunCount[]>;
   /** The evidence of a schedule's decisions between two instants, oldest first. */
   listEvidence(
     scheduleUid: string,

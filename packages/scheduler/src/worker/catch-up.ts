@@ -27,7 +27,7 @@ export async function catchUp(worker: WorkerState): Promise<void> {
   const { runtime } = worker;
   // A parent that has been woken goes before the prefetched Jobs.
   if (await followAllNotices(runtime)) worker.releaseReserved(() => true);
-  for (const { work, since } of await runtime.store.waitingWorks()) {
+  for (const { work, since } of await runtime.store.queuedWorks()) {
     if (since <= runtime.store.now()) worker.wakeQueue(work);
   }
 }

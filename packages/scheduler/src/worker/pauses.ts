@@ -37,7 +37,7 @@ export async function pauseFor(
   });
   await waitAtMost(writing, MAX_WRITE_MS, worker.clock);
   pausing.delete(scope);
-  for (const sibling of workers) sibling.wakeQueue(scope.work);
+  for (const sibling of workers) sibling.wakeQueue(scope.queue);
   return isStored;
 }
 
@@ -46,7 +46,7 @@ export async function pauseFor(
  * that claims in flight release their Jobs too.
  */
 export function followPause(worker: WorkerState, scope: Scope): void {
-  if (findQueue(worker.queues, scope.work) === undefined) return;
+  if (findQueue(worker.queues, scope.queue) === undefined) return;
   const before = worker.pauseMark;
   worker.pauseMark = {};
   before.next = { scope, mark: worker.pauseMark };
@@ -56,7 +56,7 @@ export function followPause(worker: WorkerState, scope: Scope): void {
 /** Whether the worker has learned of a pause of the Job's queue or group after the point `mark`. */
 export function isPausedSince(worker: WorkerState, mark: PauseMark, record: JobRecord): boolean {
   for (let { next } = mark; next !== undefined; next = next.mark.next) {
-    const { work, groupKey } = next.scope;
+    const { queue: work, groupKey } = next.scope;
     if (findQueue(worker.queues, work) !== queueOf(worker.queues, record)) continue;
     if (groupKey === NO_GROUP || groupKey === flowOf(record).groupKey) return true;
   }

@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { sumOf } from "../model/collections.ts";
 import type { Clock } from "../runtime/clock.ts";
-import { POLL_TURN_MS, type Rotation } from "../runtime/rotation.ts";
+import { POLL_SHIFT_MS, type Rotation } from "../runtime/rotation.ts";
 import type { QueueReport, QueueState, ReservedJob, ServedQueue } from "../stores/exchange.ts";
 import { EVERY_WORKER } from "../stores/notifications.ts";
 
@@ -162,7 +162,7 @@ export const leavesJobs = ({ state, wakes }: QueueReport): boolean =>
  */
 export function isCaughtUp({ all }: Queues, reports: readonly QueueReport[], at: Instant): boolean {
   const isEmpty = ({ state, nextAt }: QueueReport): boolean =>
-    state === "drained" && nextAt - at > 2 * POLL_TURN_MS;
+    state === "drained" && nextAt - at > 2 * POLL_SHIFT_MS;
   const asked = sumOf([...all.values()], (queue) => queue.asked);
   const isAwaited = [...all.values()].some(({ dueAt }) => dueAt < Infinity);
   return reports.every(isEmpty) && asked === reports.length && !isAwaited;
@@ -198,7 +198,7 @@ export function notify(queues: Queues, works?: readonly string[], ticket?: numbe
   // If another worker is selected, still claim for queues with a per-process limit: that one may
   // have reached that limit.
   const woken =
-    isForAll || rotation.hasTurn(ticket)
+    isForAll || rotation.isOnDuty(ticket)
       ? named
       : named.filter(({ report }) => report?.hasProcessLimit ?? true);
   const blockedWakeMs = spaced(BLOCKED_WAKE_MS, woken.filter(isBlocked).length);
@@ -281,7 +281,7 @@ export function endClaim(
       rotation.hasPeers() &&
       !report.hasProcessLimit &&
       state !== "full" &&
-      (hasLostRace || (state !== "paused" && nextAt - receivedAt > 2 * POLL_TURN_MS));
+      (hasLostRace || (state !== "paused" && nextAt - receivedAt > 2 * POLL_SHIFT_MS));
     if (leavesTimer && !isLocked) continue;
     const pollMs = rotation.isShared ? undefined : POLL_MS[state];
     const waitMs = isLocked

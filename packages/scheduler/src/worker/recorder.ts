@@ -7,10 +7,10 @@ import {
   ALL_HANDLERS,
   addDuration,
   addTally,
+  bucketStart,
   emptyTally,
   RANGES,
   spanOf,
-  stepStart,
 } from "../model/tally.ts";
 import { waitAtMost } from "../runtime/clock.ts";
 import type { Recorder, Runtime } from "../runtime/context.ts";
@@ -38,7 +38,7 @@ export function createRecorder(store: InternalStore): Recorder {
   /** The per-minute statistics that are not stored yet, by handler. */
   const unstored = new Map<string, Minute[]>();
   const tallyAt = (work: string, instant: Instant): Tally => {
-    const at = stepStart(instant, RANGES.hour.stepMs);
+    const at = bucketStart(instant, RANGES.hour.bucketMs);
     const minutes = unstored.get(work) ?? [];
     for (const minute of minutes) if (minute.at === at) return minute.tally;
     const tally = emptyTally();
@@ -100,11 +100,11 @@ export function startFlushing({ recorder, store, emit, failing }: Runtime): Pick
 }
 
 function rollupsOf(minutes: readonly Minute[], kept: readonly RollupSpan[]): readonly Rollup[] {
-  const sums = new Map<string, Minute & { readonly stepMs: number }>();
-  for (const { stepMs, since } of kept) {
+  const sums = new Map<string, Minute & { readonly bucketMs: number }>();
+  for (const { bucketMs, since } of kept) {
     for (const minute of minutes.filter(({ at }) => at >= since)) {
       for (const work of [minute.work, ALL_HANDLERS]) {
-        const row = { stepMs, at: stepStart(minute.at, stepMs), work };
+        const row = { bucketMs, at: bucketStart(minute.at, bucketMs), work };
         const before = sums.get(rollupKey(row))?.tally ?? emptyTally();
         sums.set(rollupKey(row), { ...row, tally: addTally(before, minute.tally) });
       }

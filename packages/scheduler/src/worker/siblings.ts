@@ -1,6 +1,6 @@
 import { sumOf } from "../model/collections.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { type InTurn, turns } from "../runtime/turns.ts";
+import { type Mutex, mutex } from "../runtime/mutex.ts";
 import type { Scope } from "../stores/flow.ts";
 import type { WorkerState } from "./state.ts";
 
@@ -10,7 +10,7 @@ import type { WorkerState } from "./state.ts";
 interface Siblings {
   readonly workers: Set<WorkerState>;
   /** Serializes the workers' claims, since two at once could together exceed `perProcess`. */
-  readonly withClaimLock: InTurn;
+  readonly withClaimLock: Mutex;
   /** The pauses that are being stored. */
   readonly pausing: Set<Scope>;
 }
@@ -21,7 +21,7 @@ const byRuntime = new WeakMap<Runtime, Siblings>();
 export function siblingsOf({ runtime }: WorkerState): Siblings {
   const siblings = byRuntime.get(runtime) ?? {
     workers: new Set(),
-    withClaimLock: turns(),
+    withClaimLock: mutex(),
     pausing: new Set(),
   };
   byRuntime.set(runtime, siblings);

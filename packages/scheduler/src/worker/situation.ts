@@ -49,6 +49,6 @@ function claimableQueues(worker: WorkerState, now: number): readonly Queue[] {
   const due = dueQueues(worker.queues, now);
   const { pausing } = siblingsOf(worker);
   if (pausing.size === 0) return due;
-  const closed = new Set(Array.from(pausing, ({ work }) => findQueue(worker.queues, work)));
+  const closed = new Set(Array.from(pausing, ({ queue: work }) => findQueue(worker.queues, work)));
   return due.filter((queue) => !closed.has(queue));
 }

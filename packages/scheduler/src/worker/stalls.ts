@@ -55,7 +55,7 @@ export function stallWatcher(worker: WorkerState): () => Promise<number> {
       return at + leaseMs;
     }
     const ids = Array.from(running, ({ record }) => `${record.id} (${record.work})`).slice(0, 5);
-    const queued = await store.waitingWorks();
+    const queued = await store.queuedWorks();
     if (queued.some(({ work, since }) => works.includes(work) && since <= at)) {
       reportedFor = progressAt;
       const message =

@@ -131,7 +131,9 @@ async function drainFor(worker: WorkerState, record: JobRecord): Promise<boolean
   const names = [queue.name, ...queue.handlers];
   const groups = [NO_GROUP, flowOf(record).groupKey];
   const pauses = await flow.pauses();
-  return !pauses.some(({ work, groupKey }) => names.includes(work) && groups.includes(groupKey));
+  return !pauses.some(
+    ({ queue: work, groupKey }) => names.includes(work) && groups.includes(groupKey),
+  );
 }
 
 const reported = new WeakSet<ActiveExecution>();

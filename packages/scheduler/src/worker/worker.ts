@@ -4,11 +4,11 @@ import { batched } from "../runtime/batcher.ts";
 import { every, sleep, waitAtMost } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { startLoop } from "../runtime/loop.ts";
+import { mutex } from "../runtime/mutex.ts";
 import { type Rotation, startRotation } from "../runtime/rotation.ts";
-import { turns } from "../runtime/turns.ts";
 import { type QueueReport, type ServedQueue, withoutBookmark } from "../stores/exchange.ts";
 import { hasOpenOffer, OFFER_MS } from "../stores/fairness.ts";
-import type { Scope } from "../stores/flow.ts";
+import type { WorkGroup } from "../stores/flow.ts";
 import { pausesIn } from "../stores/notifications.ts";
 import { catchUp } from "./catch-up.ts";
 import { createExchanger } from "./exchange.ts";
@@ -146,12 +146,12 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
       exchanger.wake();
     });
   const beat = (): Promise<Instant> =>
-    presence.beat(currentLeaseMs(worker), rotation.hasUpkeepTurn());
+    presence.beat(currentLeaseMs(worker), rotation.isOnUpkeepDuty());
   const beats = startLoop(runtime, () => listed.then(beat), clock);
   const rollups = startFlushing(runtime);
   // Reclaims run one at a time. A reclaim skips locked rows, so `idle` could otherwise miss the
   // Jobs that the background reclaim is writing.
-  const withReclaimLock = turns();
+  const withReclaimLock = mutex();
   const reclaim = reclaimer(worker);
   const watchers = [
     rotation.startUpkeep(() => withReclaimLock(reclaim)),
@@ -166,7 +166,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   ];
   const reconcile = reconciler(runtime, worker);
   const followQueues = (): void => exchanger.serve(servedQueues(worker.works));
-  const registrations = turns();
+  const registrations = mutex();
   const hasUnserved = (): boolean =>
     worker.handlers.size > worker.works.length && !worker.isStopped;
   const serveRegistered = async (): Promise<void> => {
@@ -313,7 +313,7 @@ const MIN_WAKE_INTERVAL_MS = 5_000;
  */
 function groupWaker(worker: WorkerState): () => Promise<Instant | undefined> {
   const { runtime, clock } = worker;
-  const first: Scope = { work: "", groupKey: "" };
+  const first: WorkGroup = { work: "", groupKey: "" };
   let after = first;
   let notBefore = -Infinity;
   return async () => {

@@ -241,7 +241,7 @@ it("the search for unknown handlers does not read the dead rows of a served one"
   await queue.enqueue(10_200, () => ({ work: "a" }));
   await queue.enqueue(2, (i) => ({ work: i === 0 ? "0" : "b" }));
   await queue.holdSnapshot();
-  const search = () => queue.store.waitingWorks(["a", "c"]);
+  const search = () => queue.store.queuedWorks(["a", "c"]);
   const pages: number[] = [];
   for (const { from, to } of stepsOf(1_000)) {
     await queue.run(to - from, 1_000);

@@ -28,12 +28,12 @@ describe.skipIf(!serverUrl)("changed limits", () => {
     await save(20);
     const [locked, finished] = [gate(), gate()];
     onTestFinished(finished.open);
-    const claim = store.database.transact(async (run) => {
-      await run(LOCK_QUEUE, [`mesh:${schema}:a`]);
+    const claim = store.database.transact(async (exec) => {
+      await exec(LOCK_QUEUE, [`mesh:${schema}:a`]);
       locked.open();
       await finished.opened;
       const start = "(work, group_key, expires_at, count) values ('a', '', 19000, 1)";
-      await run(`insert into ${schema}.rate_starts ${start}`, []);
+      await exec(`insert into ${schema}.rate_starts ${start}`, []);
     });
     await locked.opened;
     const saves = [save(5), save(5)];
@@ -41,7 +41,7 @@ describe.skipIf(!serverUrl)("changed limits", () => {
     finished.open();
     await Promise.all([claim, ...saves]);
     expect(await flow.starts(["a"])).toEqual([
-      { work: "a", groupKey: "", count: 1, expiresAt: 4_000 },
+      { queue: "a", groupKey: "", count: 1, expiresAt: 4_000 },
     ]);
   });
 });

@@ -101,7 +101,7 @@ export function assignmentContract(name: string, make: () => Promise<StoreUnderT
       const event = { type: "cancelRequested", at: under.store.now() } as const;
       await sendEvents(runtime(), [{ record: first, state: readJob(first), event }]);
       const [ended] = (await under.store.loadJobs([first])) as [JobRecord];
-      const next = { ...first, run: '{"uid":"2"}' };
+      const next = { ...first, facts: '{"uid":"2"}' };
       const replaced = [1, 2].map(() =>
         remoteJobsOf(under.store).replace(ended, "again-0.1", next),
       );

@@ -209,9 +209,9 @@ async function withRareFailures(make: MakeStore) {
 
 /** Inserts `count` copies of the stored rows. The arguments are SQL, in which `i` counts from 1. */
 function seedsOf(store: InternalStore, count: number) {
-  const { run, table } = databaseOf(store) as SqlDatabase;
+  const { exec, table } = databaseOf(store) as SqlDatabase;
   const insert = (statement: string) =>
-    run(
+    exec(
       `with recursive n(i) as (select 1 union all select i + 1 from n where i < ${count})
       insert into ${statement}`,
       [],

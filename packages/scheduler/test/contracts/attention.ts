@@ -294,8 +294,8 @@ export function attentionContract(name: string, make: () => Promise<StoreUnderTe
       const [schedule] = await under.store.listSchedules({ namespace: "marked", limit: 1 });
       const uid = schedule?.uid ?? "";
       const span = { from: noon, to: noon + 10 * MINUTE };
-      const strip = async (stepMs: number) => {
-        const strips = await stripsOf(runtime, [uid, "nobody"], { ...span, stepMs });
+      const strip = async (bucketMs: number) => {
+        const strips = await stripsOf(runtime, [uid, "nobody"], { ...span, bucketMs });
         expect(Object.keys(strips)).toEqual([uid, "nobody"]);
         return strips[uid]?.map(({ kind, count, jobId }) => [kind, count, jobId]);
       };

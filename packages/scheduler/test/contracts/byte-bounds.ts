@@ -202,16 +202,16 @@ export function byteBoundContract(name: string, make: MakeMeteredStore): void {
       const database = databaseOf(store) as SqlDatabase;
       const jobs = database.table("jobs");
       let hasChanged = false;
-      const run: typeof database.run = async (text, values) => {
-        const rows = await database.run(text, values);
+      const exec: typeof database.exec = async (text, values) => {
+        const rows = await database.exec(text, values);
         if (hasChanged || !rows.some(({ spec }) => spec === null)) return rows;
         hasChanged = true;
-        await database.run(`delete from ${jobs} where id = 'f'`, []);
+        await database.exec(`delete from ${jobs} where id = 'f'`, []);
         await scheduler.cancel("e");
         await scheduler.promote("d");
         return rows;
       };
-      const { scan } = sqlManage({ ...(database as SqlDatabase), run });
+      const { scan } = sqlManage({ ...(database as SqlDatabase), exec });
       const { records, next } = await scan({ status: "pending", order: "desc", limit: 3 });
       expect(records.map(({ id }) => id)).toEqual(["d", "c", "b"]);
       expect([records[0]?.dueAt, next?.id]).toEqual([clock.now, "b"]);

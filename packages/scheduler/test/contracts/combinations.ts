@@ -420,9 +420,9 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
       expect(page.list.map(({ id }) => id)).toEqual(attempts.slice(1).map((n) => `x-${n}`));
       const database = databaseOf(store);
       if (database === undefined) return;
-      const { run, table } = database;
+      const { exec, table } = database;
       const text = `select attempts from ${table("job_view")} where started_at < finished_at`;
-      expect(await run(text, [])).toEqual([{ attempts: 130 }]);
+      expect(await exec(text, [])).toEqual([{ attempts: 130 }]);
     });
 
     it.skipIf(name === "memory")("a fan-in reads each dependency at most once", async () => {

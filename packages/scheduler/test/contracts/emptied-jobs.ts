@@ -16,11 +16,11 @@ export async function expectNoChildLeft(store: InternalStore): Promise<void> {
   await scheduler.enqueue({ work: "order", id: "order" });
   await scheduler.runDue();
   await scheduler.start();
-  const { run, table } = databaseOf(store) as SqlDatabase;
+  const { exec, table } = databaseOf(store) as SqlDatabase;
   const jobs = table("jobs");
-  expect(await run(`select id from ${jobs} where status = 'succeeded'`, [])).toHaveLength(2);
+  expect(await exec(`select id from ${jobs} where status = 'succeeded'`, [])).toHaveLength(2);
   // SQLite visits rows by rowid, and the children must come before their parent.
-  if (jobs === "mesh_jobs") await run("update mesh_jobs set rowid = 1000 where id = 'order'", []);
-  await run(`delete from ${jobs}`, []);
-  expect(await run(`select id from ${jobs}`, [])).toEqual([]);
+  if (jobs === "mesh_jobs") await exec("update mesh_jobs set rowid = 1000 where id = 'order'", []);
+  await exec(`delete from ${jobs}`, []);
+  expect(await exec(`select id from ${jobs}`, [])).toEqual([]);
 }

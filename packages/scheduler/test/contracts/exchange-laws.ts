@@ -360,10 +360,10 @@ async function checkIdle(
 async function writeMarkOf(store: InternalStore, queue: string): Promise<unknown> {
   const database = databaseOf(store);
   if (database === undefined) return undefined;
-  if (!database.isPostgres) return database.run("select total_changes() as writes", []);
+  if (!database.isPostgres) return database.exec("select total_changes() as writes", []);
   const marks = ["jobs", "turns", "rate_starts", "handlers"].map(
     (name) => `select '${name}' as name, count(*), sum(xmin::text::bigint) as versions
       from ${database.table(name)} where work >= $1`,
   );
-  return database.run(`${marks.join(" union all ")} order by name`, [queue]);
+  return database.exec(`${marks.join(" union all ")} order by name`, [queue]);
 }

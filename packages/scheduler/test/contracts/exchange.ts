@@ -71,7 +71,7 @@ export function exchangeContract(name: string, storeAt: StoreAt): void {
       const store = storeAt(() => START);
       const { enqueue, exchange } = await driverOf(store, { a: {} });
       if (!wasDeclared)
-        await databaseOf(store)?.run(`delete from ${databaseOf(store)?.table("handlers")}`, []);
+        await databaseOf(store)?.exec(`delete from ${databaseOf(store)?.table("handlers")}`, []);
       await enqueue(3, (i) => ({ work: "a", id: `job-${i}`, group: "g", priority: i }));
       const next = async () => (await exchange(1)).jobs.map(({ record }) => record.id);
       expect(await next()).toEqual(["job-2"]);
@@ -317,8 +317,8 @@ export function sqlExchangeContract(name: string, storeAt: StoreAt): void {
       const world = await exchangeWorld(storeAt);
       const driver = await driverOf(world.store, { a: {}, b: { ordered: true } });
       await driver.enqueue(10, (i) => ({ work: i < 5 ? "a" : "b", group: `g${i % 5}` }));
-      const { run, table } = databaseOf(world.store) as Database;
-      await run(`delete from ${table("turns")}`, []);
+      const { exec, table } = databaseOf(world.store) as Database;
+      await exec(`delete from ${table("turns")}`, []);
       expect((await driver.exchange(10)).jobs).toEqual([]);
       return { ...world, driver };
     }

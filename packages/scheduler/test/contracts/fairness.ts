@@ -373,7 +373,7 @@ export function wakeContract(name: string, storeAt: StoreAt): void {
 /** A value that changes with every write of a Job or a turn. */
 async function writeMarkOf(store: InternalStore): Promise<unknown> {
   const database = databaseOf(store);
-  if (!database?.isPostgres) return database?.run("select total_changes() as writes", []);
+  if (!database?.isPostgres) return database?.exec("select total_changes() as writes", []);
   const markOf = (name: string) => `(select sum(xmin::text::bigint) from ${database.table(name)})`;
-  return database.run(`select ${markOf("jobs")} as jobs, ${markOf("turns")} as turns`, []);
+  return database.exec(`select ${markOf("jobs")} as jobs, ${markOf("turns")} as turns`, []);
 }

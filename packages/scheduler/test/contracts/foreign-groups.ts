@@ -145,7 +145,7 @@ function wakeUps(counting: () => CountingStore): void {
         expect([await other.claim(), await other.claim({ ends: 1 })]).toEqual([["b1"], []]);
       } else if (how === "cancelled") await producer.cancel("b1");
       else
-        await databaseOf(store)?.run(
+        await databaseOf(store)?.exec(
           `delete from ${databaseOf(store)?.table("jobs")} where id = 'b1'`,
           [],
         );
@@ -212,9 +212,9 @@ function wakeUps(counting: () => CountingStore): void {
 
   it("gets a turn from the upkeep if its mark is wrong", async () => {
     const { store, enqueue, own } = await passed({});
-    const { run, table, isPostgres } = databaseOf(store) as SqlDatabase;
+    const { exec, table, isPostgres } = databaseOf(store) as SqlDatabase;
     await enqueue("a2", { group: "g" });
-    await run(`update ${table("turns")} set only_for = '${isPostgres ? "{b}" : '["b"]'}'`, []);
+    await exec(`update ${table("turns")} set only_for = '${isPostgres ? "{b}" : '["b"]'}'`, []);
     expect(await own.claim()).toEqual([]);
     await store.wakeGroups({ work: "", groupKey: "" }, 20);
     expect(await own.claim()).toEqual(["a2"]);

@@ -27,11 +27,11 @@ export function jobViewContract(
     const scheduler = createScheduler({ store, work: { failTwice }, onEvent: () => undefined });
     onTestFinished(() => scheduler.stop());
     await scheduler.schedules();
-    const { run, table } = databaseOf(store) as SqlDatabase;
+    const { exec, table } = databaseOf(store) as SqlDatabase;
     const from = `from ${table("job_view")} v where id = $1 and namespace = $2`;
     async function view(id: string, namespace = "default") {
       const columns = kind === "sqlite" ? "*" : "row_to_json(v)::text as json";
-      const [found] = await run(`select ${columns} ${from}`, [id, namespace]);
+      const [found] = await exec(`select ${columns} ${from}`, [id, namespace]);
       if (kind === "sqlite") return { ...found, input: JSON.parse(found?.input as string) };
       return JSON.parse(found?.json as string, (key, value) =>
         key.endsWith("_at") && value !== null ? iso(Date.parse(value)) : value,
@@ -110,9 +110,9 @@ export function jobViewContract(
       finished_at: iso(NOW),
     });
     // Workers clean their messages, but stored ones may come from elsewhere.
-    const { run, table } = databaseOf(store) as SqlDatabase;
+    const { exec, table } = databaseOf(store) as SqlDatabase;
     const escapes = "\\u0000 \\ud800 end";
-    await run(`update ${table("jobs")} set history = replace(history, 'timeout', $1)`, [escapes]);
+    await exec(`update ${table("jobs")} set history = replace(history, 'timeout', $1)`, [escapes]);
     expect((await view("a")).last_error).toContain(escapes);
   });
 
@@ -147,8 +147,8 @@ export function jobViewContract(
     const store = (await create("empty")).store(() => now);
     const seen: unknown[] = [];
     const look = async (): Promise<void> => {
-      const { run, table } = databaseOf(store) as SqlDatabase;
-      const [row] = await run(`select started_at, attempts from ${table("job_view")}`, []);
+      const { exec, table } = databaseOf(store) as SqlDatabase;
+      const [row] = await exec(`select started_at, attempts from ${table("job_view")}`, []);
       const { startedAt } = (await scheduler.job("a")) ?? {};
       const since = (at: unknown): number => (new Date(at as Date).getTime() - NOW) / 1000;
       seen.push([since(row?.started_at), since(startedAt), row?.attempts]);
@@ -185,13 +185,13 @@ export function jobViewContract(
 
   it("the manual describes every column, and its queries run", async () => {
     const { store } = await setUp("released");
-    const { run, table } = databaseOf(store) as SqlDatabase;
+    const { exec, table } = databaseOf(store) as SqlDatabase;
     const page = readFileSync(new URL("../../../../docs/library/sql.md", import.meta.url), "utf8");
     const section = page.split(/^#+ /m).find((text) => text.startsWith("`job_view`"));
-    const [row] = await run(`select * from ${table("job_view")} limit 1`, []);
+    const [row] = await exec(`select * from ${table("job_view")} limit 1`, []);
     for (const column of Object.keys(row as object)) expect(section).toContain(`\`${column}\``);
     const queries = page.match(/^select [^;]*/gm)?.filter((sql) => sql.includes(table("job_view")));
     expect(queries).not.toHaveLength(0);
-    for (const sql of queries ?? []) await run(sql, []);
+    for (const sql of queries ?? []) await exec(sql, []);
   });
 }

@@ -180,7 +180,7 @@ export async function expectUnchangedSyncToWriteNothing(count: number): Promise<
   const store = sqliteStore(":memory:");
   const scheduler = createScheduler({ store });
   onTestFinished(() => scheduler.stop());
-  const changes = () => store.database?.run("select total_changes()", []);
+  const changes = () => store.database?.exec("select total_changes()", []);
   const list = Array.from({ length: count }, (_, i) => hourly("digest", `${i}`));
   await scheduler.sync(list, owner);
   const before = await changes();

@@ -300,9 +300,9 @@ function charts(make: MakeStore): void {
       await scheduler.runDue();
     }
     for (const [range, count] of Object.entries({ hour: 1, day: 2, week: 3 })) {
-      const { stepMs, total } = await get("queue/activity", { range });
+      const { stepMs: bucketMs, total } = await get("queue/activity", { range });
       expect(total.succeeded).toBe(count);
-      expect(await store.monitor.rollups({ stepMs, since: 0 }, "ok")).toHaveLength(count);
+      expect(await store.monitor.rollups({ bucketMs, since: 0 }, "ok")).toHaveLength(count);
     }
   });
 

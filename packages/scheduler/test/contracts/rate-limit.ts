@@ -176,7 +176,7 @@ export function rateLimitContract(name: string, storeAt?: StoreAt): void {
       const store = storeAt(() => START);
       await store.open();
       onTestFinished(() => store.close());
-      const scope = { work: "a", groupKey: "" };
+      const scope = { queue: "a", groupKey: "" };
       const extend = (seconds: number) => store.flow.extendPause(scope, { until: +at(seconds) });
       const firsts = await Promise.all([3, 9, 1, 7, 2, 8].map(extend));
       expect(firsts.filter(Boolean)).toHaveLength(1);

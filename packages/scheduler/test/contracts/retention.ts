@@ -184,7 +184,7 @@ function recordOfPlan(runtime: Runtime, plan: JobPlan, id: string): JobRecord {
   const ttlSecondsAfterFinished = ttlDays && ttlDays * 86_400;
   const request = { work: "w", id, input, ttlSecondsAfterFinished, backoffLimit: 0 };
   const created = recordOfJob(runtime, request, plan.namespace);
-  const job = run ? { ...created, scheduleUid: id, run: JSON.stringify(run) } : created;
+  const job = run ? { ...created, scheduleUid: id, facts: JSON.stringify(run) } : created;
   const at = START + plan.endDay * DAY;
   const retention = { jobSeconds: storedKeepDays * 86_400 };
   const after = (record: JobRecord, event: Parameters<typeof advanceJob>[2]) =>
@@ -228,8 +228,8 @@ const TABLES = {
 /** Replaces the contents of a SQL store with the planned Jobs and all that belongs to them. */
 async function fill(store: InternalStore, planned: readonly (readonly [JobPlan, JobRecord])[]) {
   const database = databaseOf(store) as Database;
-  const { run, table } = database;
-  for (const name of Object.keys(TABLES)) await run(`delete from ${table(name)}`, []);
+  const { exec, table } = database;
+  for (const name of Object.keys(TABLES)) await exec(`delete from ${table(name)}`, []);
   await store.insertJobs(planned.map(([, job]) => job));
   const sql = controlPlaneSql(database);
   for (const [plan, job] of planned) {
@@ -237,7 +237,7 @@ async function fill(store: InternalStore, planned: readonly (readonly [JobPlan, 
     if (plan.hasData) await store.jobData.writeStep(job, entry);
     for (const { after, state } of plan.edges) {
       const values = [job.namespace, job.id, `job-${after}`, state];
-      await run(`insert into ${table("dependencies")} values ($1, $2, $3, $4)`, values);
+      await exec(`insert into ${table("dependencies")} values ($1, $2, $3, $4)`, values);
     }
     if (plan.run === undefined) continue;
     const lastAt = plan.run.scheduledAt ?? job.createdAt;
@@ -249,9 +249,9 @@ async function fill(store: InternalStore, planned: readonly (readonly [JobPlan, 
 
 async function contentsOf(store: InternalStore) {
   const database = databaseOf(store);
-  const { run, table } = database as Database;
+  const { exec, table } = database as Database;
   const read = ([name, columns]: [string, string]) =>
-    run(`select ${columns} from ${table(name)} order by ${columns}`, []);
+    exec(`select ${columns} from ${table(name)} order by ${columns}`, []);
   return Promise.all(Object.entries(TABLES).map(read));
 }
 

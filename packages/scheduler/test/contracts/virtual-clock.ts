@@ -289,7 +289,7 @@ export function manyHandlersContract(name: string, make: MakeStore): void {
     const service = deploy();
     const works = Array.from({ length: 1000 }, (_, i) => `w${i}`);
     await Promise.all([...works, "foreign"].map((work) => service.enqueue({ work })));
-    expect(await store.waitingWorks()).toHaveLength(1001);
+    expect(await store.queuedWorks()).toHaveLength(1001);
     const claimed: JobRecord[] = [];
     for (let i = 0; i < 20; i += 1) claimed.push(...(await service.claim(works)));
     expect(claimed.map(({ work }) => work).sort()).toEqual([...works].sort());

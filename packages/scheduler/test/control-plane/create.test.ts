@@ -94,15 +94,15 @@ it("a view maps only the events of its own operations", async () => {
 });
 
 it("applies each migration once, all or none, and refuses a newer schema", async () => {
-  const { migrate, run, table } = (await open()).connection;
+  const { migrate, exec, table } = (await open()).connection;
   const create: Migration = ({ of }) => [`create table ${of("notes")} (id int)`];
   const fill: Migration = ({ of }) => [`insert into ${of("notes")} values (1)`];
   await migrate("versions", [create]);
   await expect(migrate("versions", [create, fill, create])).rejects.toThrow("already exists");
-  expect(await run(`select id from ${table("notes")}`, [])).toEqual([]);
+  expect(await exec(`select id from ${table("notes")}`, [])).toEqual([]);
   await migrate("versions", [create, fill]);
   await migrate("versions", [create, fill]);
-  expect(await run(`select id from ${table("notes")}`, [])).toEqual([{ id: 1 }]);
+  expect(await exec(`select id from ${table("notes")}`, [])).toEqual([{ id: 1 }]);
   await expect(migrate("versions", [create])).rejects.toMatchObject({ code: "newer" });
 });
 

@@ -121,7 +121,7 @@ describe("a defective store breaks the law", () => {
   it("quiet if each claim writes a row", async () => {
     const noisy = intercepted(async (request, store) => {
       const database = databaseOf(store);
-      await database?.run("update mesh_handlers set work = work", []);
+      await database?.exec("update mesh_handlers set work = work", []);
       return request;
     });
     expect(await lawsBrokenBy(shared({}), noisy)).toEqual(["quiet"]);

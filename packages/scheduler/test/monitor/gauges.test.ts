@@ -53,12 +53,12 @@ it("a store that cannot be read keeps its last values and hides no other store",
   const sdk = installSdk();
   const inner = memoryStore(Date.now);
   let failures: number | undefined;
-  const waitingWorks: InternalStore["waitingWorks"] = async () => {
-    if (failures === undefined) return inner.waitingWorks();
+  const queuedWorks: InternalStore["queuedWorks"] = async () => {
+    if (failures === undefined) return inner.queuedWorks();
     failures += 1;
     throw new Error("down");
   };
-  const failing = await startWorker({ mail() {} }, intercept(inner, { waitingWorks }));
+  const failing = await startWorker({ mail() {} }, intercept(inner, { queuedWorks }));
   const other = await startWorker({ report() {} });
   await failing.enqueue({ work: "mail", startAt: FAR_FUTURE });
   const mail = gaugeOf(sdk, "mesh.queue.waiting", "mail");

@@ -18,7 +18,7 @@ function setUp() {
   const store = sqliteStore(":memory:");
   const scheduler = createScheduler({ store, authorize: () => true });
   onTestFinished(() => scheduler.stop());
-  return { scheduler, query: (text: string) => store.database?.run(text, []) };
+  return { scheduler, query: (text: string) => store.database?.exec(text, []) };
 }
 
 it("unchanged schedules write nothing", () => expectUnchangedSyncToWriteNothing(20));

@@ -26,7 +26,7 @@ it("the memory store counts a backoff again after the clock was set back", async
   await scheduler.runDue();
   now -= 3_600_000;
   await store.wakeAhead();
-  expect(await store.waitingWorks()).toEqual([{ work: "a", since: now + 60_000 }]);
+  expect(await store.queuedWorks()).toEqual([{ work: "a", since: now + 60_000 }]);
 });
 
 it("a reading from before the store was open is no step of its clock", async () => {

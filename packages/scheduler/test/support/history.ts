@@ -55,7 +55,7 @@ export async function openPast(
         const begun = await begin(runtime, works);
         running = [...running, ...begun];
         if (ended.length + begun.length > 0) continue;
-        for (const { work, since } of await store.waitingWorks())
+        for (const { work, since } of await store.queuedWorks())
           if (work in works) times.push(since);
         const next = [...times, ...running.map(({ event }) => event.at)].filter(
           (at) => at !== undefined,

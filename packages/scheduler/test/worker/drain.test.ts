@@ -69,14 +69,14 @@ it.each([
 
 describe("a handler with steps is handed over at its next step", () => {
   type Step = (name: string, seconds: number) => Promise<unknown>;
-  const inTurn = async (step: Step) => {
+  const exclusively = async (step: Step) => {
     for (const name of ["a", "b", "c"]) await step(name, 20);
   };
 
   it.each<[string, (step: Step, context: HandlerContext) => Promise<unknown>]>([
-    ["in turn", inTurn],
+    ["in turn", exclusively],
     ["in parallel", (step) => Promise.all([step("a", 20), step("b", 5).then(() => step("c", 60))])],
-    ["that catches everything", (step) => inTurn((...call) => step(...call).catch(() => {}))],
+    ["that catches everything", (step) => exclusively((...call) => step(...call).catch(() => {}))],
     [
       "with a step inside a step",
       async (step, context) => {

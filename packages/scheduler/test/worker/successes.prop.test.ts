@@ -24,10 +24,10 @@ it("a first success is stored and reported exactly as the state machine would", 
       const created = recordOfJob(runtime, { work: "a", ...fields }, "default");
       const record = { ...created, status: "running", worker: "w", claimedAt };
       const { state, event } = endOf({ record }, { status: "stopped", exitCode: 0 }, at);
-      const { step, write } = advanceJob(record, state, event, runtime.retention);
+      const { transition, write } = advanceJob(record, state, event, runtime.retention);
       const keepSeconds = fields.ttlSecondsAfterFinished ?? runtime.retention.jobSeconds;
       expect(firstSuccess(record, { at, keepSeconds })).toEqual(write);
-      expect([firstSuccessEvent(record, at)]).toEqual(jobEvents(state, step, at));
+      expect([firstSuccessEvent(record, at)]).toEqual(jobEvents(state, transition, at));
     }),
     { numRuns: 1_000 },
   );

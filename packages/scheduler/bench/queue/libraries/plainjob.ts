@@ -42,14 +42,14 @@ async function openPlainjob({ location, peersFolder, handlers, settings }: Setup
 }
 
 let yieldedAt = 0;
-let nextTurn: Promise<void> | undefined;
+let yieldToIo: Promise<void> | undefined;
 
 /** The library does not return to the event loop while it has Jobs, so no timer would fire. */
 function yieldIfDue(): Promise<void> | undefined {
   if (performance.now() - yieldedAt < YIELD_MS) return undefined;
-  nextTurn ??= setImmediate().then(() => {
+  yieldToIo ??= setImmediate().then(() => {
     yieldedAt = performance.now();
-    nextTurn = undefined;
+    yieldToIo = undefined;
   });
-  return nextTurn;
+  return yieldToIo;
 }

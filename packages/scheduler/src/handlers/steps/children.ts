@@ -11,7 +11,7 @@ import { childIdOf } from "../../jobs/child-records.ts";
 import { decodeValue, type TypeMarks } from "../../model/encoder.ts";
 import type { EnqueuedJob } from "../../model/enqueued-job.ts";
 import type { ChildOutcome, ChildrenOptions } from "../../model/handler-context.ts";
-import { type Created, callName, type Position } from "../../model/journal-entries.ts";
+import { type Created, operationName, type Position } from "../../model/journal-entries.ts";
 import { decodeOutcome } from "../../model/values.ts";
 import { NO_TIMEOUT } from "../../model/waits.ts";
 import { type ChildSummary, hasFailed } from "../../stores/child-summaries.ts";
@@ -79,7 +79,7 @@ export function childrenOperation(
   const { execution } = childWaits;
   const { definitions, telemetry } = execution.runtime;
   const { key, onFailure = "Fail" } = options;
-  const stored = callName("children", name, key);
+  const stored = operationName("children", name, key);
   const label = `children ${quote(name)}`;
   return {
     kind: "children",

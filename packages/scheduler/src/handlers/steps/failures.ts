@@ -10,7 +10,7 @@ import { causesOf } from "../../errors/thrown.ts";
 import {
   type Origin,
   type Position,
-  type StoredCall,
+  type StoredOperation,
   type Tries,
   triesName,
 } from "../../model/journal-entries.ts";
@@ -109,7 +109,7 @@ export function failuresOf(
   return {
     lastOrder,
     addOvertaker,
-    overtakers: overtakers.map((one): StoredCall => ({ ...one, order: Infinity })),
+    overtakers: overtakers.map((one): StoredOperation => ({ ...one, order: Infinity })),
     /** A step whose stored error was replayed, unless `error` makes a step run again. */
     keptName(error: unknown): string | undefined {
       const causes = causesOf(error);
@@ -117,7 +117,7 @@ export function failuresOf(
       return saved.find((one) => thrown.has(orderOf(one)))?.name;
     },
     /** The failed operations that a replay issues again. */
-    operations: saved.map((one): StoredCall => {
+    operations: saved.map((one): StoredOperation => {
       const { stored: call, isOuter, origin = { after: orderOf(one) - 1 } } = one;
       return { ...origin, call, order: orderOf(one), ...(!isOuter && { isNested: true }) };
     }),

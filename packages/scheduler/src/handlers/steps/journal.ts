@@ -12,7 +12,7 @@ import {
   type Entry,
   isTimeout,
   type Origin,
-  type StoredCall,
+  type StoredOperation,
 } from "../../model/journal-entries.ts";
 import { isActive } from "../../model/phase.ts";
 import type { JobRecord } from "../../model/records.ts";
@@ -48,7 +48,7 @@ export interface Journal {
   /** The highest sequence number among the outcomes that earlier executions have stored. */
   readonly lastOrder: number;
   /** The operations that earlier executions have stored. */
-  readonly operations: readonly StoredCall[];
+  readonly operations: readonly StoredOperation[];
   /**
    * Whether an operation has succeeded that the handler issued after this outcome. One from inside
    * a step counts only with `isNested`.
@@ -69,7 +69,7 @@ export async function loadJournal(execution: Execution): Promise<Journal> {
   const stored = await duringOutage(execution, () => store.jobData.read(execution.record, "step"));
   const entries = new Map<string, Entry>();
   const operations = new Set<string>();
-  const earlier: StoredCall[] = [];
+  const earlier: StoredOperation[] = [];
   const followed = { outer: 0, nested: 0 };
   const noteSuccess = (name: string, entry: Partial<Entry>, { after, isNested }: Origin): void => {
     if (BOOKKEEPING.test(name) || isTimeout(name, entry)) return;

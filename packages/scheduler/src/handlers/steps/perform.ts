@@ -10,7 +10,7 @@ import {
   isInStep,
   isInTimedStep,
 } from "../../model/handler-frame.ts";
-import type { Position, StoredCall } from "../../model/journal-entries.ts";
+import type { Position, StoredOperation } from "../../model/journal-entries.ts";
 import { inRegion, unseen } from "../../model/neutral-context.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import { isFatal, SNOOZE } from "../execution/errors.ts";
@@ -182,7 +182,7 @@ async function resultOf(state: StepsState, item: PendingOperation): Promise<unkn
   const replayed = failures.replay(operation);
   // An operation that was repeated after a failure has several stored outcomes: match only this
   // one.
-  const isIssued = ({ call: name, order }: StoredCall): boolean =>
+  const isIssued = ({ call: name, order }: StoredOperation): boolean =>
     name === operation.stored && (!replayed || [replayed.position.order, Infinity].includes(order));
   for (const one of [...outcomes.unissued].filter(isIssued)) outcomes.unissued.delete(one);
   if (

@@ -2,7 +2,7 @@ import { type Instant, mapOf, quote } from "@mesh/input";
 import { budgetOf } from "@mesh/jobs/internal";
 import { decodeValue } from "../../model/encoder.ts";
 import type { ReceiveOptions } from "../../model/handler-context.ts";
-import { callName, isTimeout } from "../../model/journal-entries.ts";
+import { isTimeout, operationName } from "../../model/journal-entries.ts";
 import { storedName } from "../../model/stored-names.ts";
 import { parseStoredValue } from "../../model/values.ts";
 import { NO_TIMEOUT } from "../../model/waits.ts";
@@ -70,7 +70,7 @@ export function receiveOperation(
 ): Operation {
   checkName("call of receive", name, options);
   const { key } = options;
-  const stored = callName("message", name, key);
+  const stored = operationName("message", name, key);
   const parse = messageParser(receiver.execution, name);
   return {
     kind: "message",

@@ -2,7 +2,7 @@
 // elsewhere: a timer that won a race, or a stored error that lacks something.
 
 import { quote } from "@mesh/input";
-import type { Origin, StoredCall } from "../../model/journal-entries.ts";
+import type { Origin, StoredOperation } from "../../model/journal-entries.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import { storedName } from "../../model/stored-names.ts";
 import { fatal } from "../execution/errors.ts";
@@ -100,7 +100,7 @@ function raceError({ operation }: PendingOperation, before: string, now: string)
  */
 export function detourOf({ outcomes, loop }: StepsState): Error | undefined {
   const suspect = outcomes.failures?.suspect();
-  const isSkipped = ({ after }: StoredCall): boolean =>
+  const isSkipped = ({ after }: StoredOperation): boolean =>
     after >= (suspect?.order ?? Infinity) && after <= loop.lastHanded;
   return suspect && [...outcomes.unissued].some(isSkipped) ? suspect.error : undefined;
 }

@@ -1,6 +1,6 @@
 // The state of the operations in one execution of a handler. Each part names the file that owns it.
 
-import type { Origin, Position, StoredCall } from "../../model/journal-entries.ts";
+import type { Origin, Position, StoredOperation } from "../../model/journal-entries.ts";
 import type { Execution, Unmet } from "../execution/execution.ts";
 import { awaitsOperation } from "./awaits.ts";
 import type { Failures } from "./failures.ts";
@@ -49,7 +49,7 @@ export interface Outcomes {
   /** The index of the last operation with each stored name. */
   readonly indexes: Map<string, number>;
   /** The stored operations outside any step that this execution has not issued yet. */
-  readonly unissued: Set<StoredCall>;
+  readonly unissued: Set<StoredOperation>;
   readonly rejections: Rejections;
   count: number;
   hasTimedStep?: boolean;

@@ -3,7 +3,7 @@ import { backoffLimitOf, checkUnusedDelays, shapesOfRetries } from "@mesh/jobs/i
 import { PermanentError } from "../../errors/errors.ts";
 import { decodeValue } from "../../model/encoder.ts";
 import type { StepContext, StepOptions } from "../../model/handler.ts";
-import { callName, type Entry, withLosses } from "../../model/journal-entries.ts";
+import { type Entry, operationName, withLosses } from "../../model/journal-entries.ts";
 import { decodeOutcome, encodeOutcome } from "../../model/values.ts";
 import { duration, oneStart, startAtOf } from "../../validation/durations.ts";
 import { anyValue, check } from "../../validation/input.ts";
@@ -30,7 +30,7 @@ export function stepOperation(
     throw new PermanentError(`the step ${quote(name)} needs a function, found ${quote(body)}`);
   }
   const { key, delaySeconds, startAt } = options;
-  const stored = callName("step", name, key);
+  const stored = operationName("step", name, key);
   const isImmediate = (delaySeconds ?? startAt) === undefined;
   const subject = `the result of the step ${quote(name)}`;
   const resultOf = ({ error, losses, origin, ...encoded }: Partial<Entry>): unknown => {

@@ -2,7 +2,7 @@
 // unhandled rejection would end the process, so this file marks those promises as handled.
 
 import { running, unseen } from "../../model/neutral-context.ts";
-import { realTimers, nextTurn as yieldToIo } from "../../model/real-timers.ts";
+import { realTimers, yieldToIo } from "../../model/real-timers.ts";
 import type { Graph } from "./promise-graph.ts";
 import { tryHooks } from "./promise-hooks.ts";
 

@@ -86,8 +86,8 @@ export function memoryFlow(
   /** Each queue's groups in round-robin order. */
   const rounds = new Map<string, Omit<MemoryQueue, "members">>();
   let last: Promise<unknown> = Promise.resolve();
-  const transact: FlowStore["transact"] = (work) => {
-    const result = last.then(() => work(tx));
+  const transact: FlowStore["transact"] = (body) => {
+    const result = last.then(() => body(tx));
     last = result.catch(() => undefined);
     return result;
   };
@@ -132,21 +132,21 @@ export function memoryFlow(
         notify("changes");
       },
       groupLimits: async (groups) =>
-        groups.flatMap(({ work, groupKey }) => {
-          const limits = groupLimits.get(work)?.get(groupKey);
-          return limits ? { work, groupKey, limits: structuredClone(limits) } : [];
+        groups.flatMap(({ queue, groupKey }) => {
+          const limits = groupLimits.get(queue)?.get(groupKey);
+          return limits ? { queue, groupKey, limits: structuredClone(limits) } : [];
         }),
-      listGroupLimits: async (work, after, limit) =>
-        [...(groupLimits.get(work) ?? [])]
+      listGroupLimits: async (queue, after, limit) =>
+        [...(groupLimits.get(queue) ?? [])]
           .filter(([key]) => groupPathOf(key) > after)
           .sort(([a], [b]) => compare(groupPathOf(a), groupPathOf(b)))
           .slice(0, limit)
-          .map(([groupKey, limits]) => ({ work, groupKey, limits: structuredClone(limits) })),
+          .map(([groupKey, limits]) => ({ queue, groupKey, limits: structuredClone(limits) })),
       async setPause(scope, pause) {
         const key = pauseKey(scope);
         if (pause === undefined) {
-          const queue = queueOf(tables, scope.work);
-          for (const [other, { work, groupKey }] of pauses) {
+          const queue = queueOf(tables, scope.queue);
+          for (const [other, { queue: work, groupKey }] of pauses) {
             const isSame = groupKey === scope.groupKey && queueOf(tables, work) === queue;
             if (isSame) pauses.delete(other);
           }
@@ -158,7 +158,7 @@ export function memoryFlow(
       async extendPause(scope, pause) {
         const endsAt = pauses.get(pauseKey(scope))?.until ?? -Infinity;
         if (pause.until > endsAt) pauses.set(pauseKey(scope), { ...scope, ...pause });
-        notify("jobs", [scope.work, pauseNotice(scope)]);
+        notify("jobs", [scope.queue, pauseNotice(scope)]);
         return endsAt <= now();
       },
       pauses: async () => [...pauses.values()].filter(({ until }) => until > now()),
@@ -168,7 +168,8 @@ export function memoryFlow(
           .filter(({ expiresAt }) => expiresAt > now()),
       stalledGroups: async (groups) =>
         groups.filter(
-          ({ work, groupKey }) => (headOf(indexesIn(tables, work), groupKey)?.dueAt ?? 0) > now(),
+          ({ queue: work, groupKey }) =>
+            (headOf(indexesIn(tables, work), groupKey)?.dueAt ?? 0) > now(),
         ),
       leases,
       workers: liveWorkers,
@@ -203,15 +204,15 @@ const startsOf = ({ starts }: FlowTables, queue: string): readonly (Scope & Rate
 /** Counts starts against a rate limit. Those of a group that expire together share one entry. */
 function addStarts(
   { starts }: FlowTables,
-  work: string,
+  queue: string,
   added: readonly (RateStarts & Pick<Scope, "groupKey">)[],
 ): void {
-  const groups = starts.get(work) ?? new Map<string, readonly (Scope & RateStarts)[]>();
-  starts.set(work, groups);
+  const groups = starts.get(queue) ?? new Map<string, readonly (Scope & RateStarts)[]>();
+  starts.set(queue, groups);
   for (const entry of added) {
     const entries = groups.get(entry.groupKey) ?? [];
     const same = entries.find(({ expiresAt }) => expiresAt === entry.expiresAt);
-    const merged = { ...entry, work, count: entry.count + (same?.count ?? 0) };
+    const merged = { ...entry, queue, count: entry.count + (same?.count ?? 0) };
     groups.set(entry.groupKey, [...entries.filter((other) => other !== same), merged]);
   }
 }
@@ -230,7 +231,7 @@ function saveHandlers(tables: FlowTables, records: readonly HandlerRecord[], at:
 
 function saveGroupLimits(
   tables: FlowTables,
-  { work, groupKey }: Scope,
+  { queue: work, groupKey }: Scope,
   changes: GroupLimitChanges | null,
   at: Instant,
 ): void {
@@ -248,12 +249,12 @@ function saveGroupLimits(
   addStarts(tables, work, carryStarts(counted, change, at));
 }
 
-const pauseKey = ({ work, groupKey }: Scope): string => `${work}\n${groupKey}`;
+const pauseKey = ({ queue, groupKey }: Scope): string => `${queue}\n${groupKey}`;
 
 /** A queue's active pauses by end time, so that in a map by group the longest one wins. */
 function pausesOf(tables: FlowTables, queue: string, at: Instant): readonly (Scope & WorkPause)[] {
   return [...tables.pauses.values()]
-    .filter(({ work, until }) => queueOf(tables, work) === queue && until > at)
+    .filter(({ queue: work, until }) => queueOf(tables, work) === queue && until > at)
     .sort((a, b) => a.until - b.until);
 }
 

@@ -4,6 +4,7 @@ import { isClaimed, isFinished } from "../../model/phase.ts";
 import type { LedgerRecord, ScheduleKey, ScheduleRecord } from "../../model/records.ts";
 import { keyText } from "../../model/records.ts";
 import {
+  type Buckets,
   failureGroupOf,
   isInScan,
   type JobPosition,
@@ -11,7 +12,6 @@ import {
   type RunCount,
   type RunFilter,
   type StatusCount,
-  type Steps,
   type Trouble,
 } from "../listing.ts";
 import type { InternalStore } from "../store.ts";
@@ -130,7 +130,7 @@ export function listMethods(tables: Tables) {
       }
       return rows.sort((a, b) => b.row.lastAt - a.row.lastAt).slice(0, limit);
     },
-    countRuns: async (uids, steps) => countRuns(tables, uids, steps),
+    countRuns: async (uids, buckets) => countRuns(tables, uids, buckets),
     async listEvidence(uid, { from, through, newest = 1000 }) {
       const all = (evidence.get(uid) ?? []).filter(({ at }) => at >= from && at <= through);
       return all.slice(-newest).map(({ text }) => text);
@@ -179,7 +179,7 @@ function newestFirst(a: RunKey, b: RunKey): number {
 function countRuns(
   { schedules, ledger, jobs }: Tables,
   uids: readonly string[],
-  { from, to, stepMs }: Steps,
+  { from, to, bucketMs }: Buckets,
 ): readonly RunCount[] {
   const counts = new Map<string, RunCount>();
   const rows = [...ledger.values()].filter(
@@ -189,9 +189,9 @@ function countRuns(
     const { namespace = "" } = schedules.get(scheduleUid) ?? {};
     const job = jobs.get(keyText({ namespace, id: row.jobId ?? "" }));
     const status = job?.status ?? row.finalStatus;
-    const step = Math.floor((row.lastAt - from) / stepMs);
+    const bucket = Math.floor((row.lastAt - from) / bucketMs);
     const isRepair = /^(backfill|rerun):/.test(row.origin);
-    const group = JSON.stringify([scheduleUid, outcome, reason, status, step, isRepair]);
+    const group = JSON.stringify([scheduleUid, outcome, reason, status, bucket, isRepair]);
     const { count = 0, firstAt = row.firstAt, lastAt = 0 } = counts.get(group) ?? {};
     counts.set(group, {
       scheduleUid,

@@ -75,9 +75,9 @@ export function memoryMonitor(
       );
     },
     listRefused: async () => queued().filter((job) => isQueued(job) && refusalsOf(job)),
-    rollups: async ({ stepMs, since }, work) =>
+    rollups: async ({ bucketMs, since }, work) =>
       [...rollups.values()].filter(
-        (row) => row.stepMs === stepMs && row.at >= since && row.work === (work ?? row.work),
+        (row) => row.bucketMs === bucketMs && row.at >= since && row.work === (work ?? row.work),
       ),
     async addRollups(added, merge, kept) {
       for (const row of added) {
@@ -85,7 +85,7 @@ export function memoryMonitor(
         rollups.set(rollupKey(row), before ? { ...row, tally: merge(before, row.tally) } : row);
       }
       for (const [key, row] of rollups) {
-        if (kept.some(({ stepMs, since }) => row.stepMs === stepMs && row.at < since))
+        if (kept.some(({ bucketMs, since }) => row.bucketMs === bucketMs && row.at < since))
           rollups.delete(key);
       }
     },

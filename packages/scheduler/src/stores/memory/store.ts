@@ -89,7 +89,7 @@ function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: New
     return written.map(({ before }) => keyOf(before));
   };
   const { flow, insertJobs, claim } = memoryFlow({ jobs, ...tables }, now, notify, saveJobs);
-  const waitingWorks: InternalStore["waitingWorks"] = async () =>
+  const queuedWorks: InternalStore["queuedWorks"] = async () =>
     [...jobs.indexes].flatMap(([work, { byDueAt }]) =>
       byDueAt[0] === undefined ? [] : [{ work, since: byDueAt[0].dueAt }],
     );
@@ -104,7 +104,7 @@ function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: New
     monitor: memoryMonitor({ jobs, ...tables }, flow, now),
     insertJobs,
     saveJobs,
-    waitingWorks,
+    queuedWorks,
     exchange,
     canReserve: false,
     // Each exchange tries every group, so none can drop out of the round-robin.

@@ -3,8 +3,8 @@ import type { Row } from "../database.ts";
 import type { JobDriver } from "../sql/dialect.ts";
 import { isFirstSuccess, isFresh } from "../sql/job-rows.ts";
 import { insertRows } from "../sql/jobs.ts";
-import type { Calls } from "./calls.ts";
 import type { CallOperation } from "./operations.ts";
+import type { PooledSessions } from "./pooled-sessions.ts";
 
 // Fast paths for the two writes that every Job makes: its insert and its completion. Each column is
 // sent as one newline-separated list, which is much cheaper than JSON for client and server. No
@@ -13,22 +13,22 @@ import type { CallOperation } from "./operations.ts";
 
 /** PostgreSQL's fast paths for inserting a batch of Jobs, and for completing first attempts. */
 export function batchWrites(
-  calls: Calls,
+  sessions: PooledSessions,
   call: CallOperation,
 ): Pick<JobDriver, "insertNew" | "insert" | "complete"> {
   return {
     insertNew(jobs) {
       if (!jobs.every((job) => isFresh(job) && hasPlainKey(job) && isPlain(job.work)))
         return undefined;
-      return calls.withSession((session) => call(session, "enqueue_new", columnsOf(jobs, NEW)));
+      return sessions.withSession((session) => call(session, "enqueue_new", columnsOf(jobs, NEW)));
     },
     insert: (jobs, isOneCall) =>
-      calls.withSession((session) => call(session, "enqueue", [insertRows(jobs)]), {
+      sessions.withSession((session) => call(session, "enqueue", [insertRows(jobs)]), {
         onLock: isOneCall ? "waitOrPoll" : "split",
       }),
     complete(jobs, onAwaited) {
       if (!jobs.every((job) => isUsualSuccess(job, jobs[0]?.worker))) return undefined;
-      return calls
+      return sessions
         .withSession((session) => call(session, "exchange", successValues(jobs)))
         .then(writtenBy)
         .then(({ completed, hasAwaited }) => {
@@ -39,7 +39,16 @@ export function batchWrites(
   };
 }
 
-const NEW = ["namespace", "id", "work", "spec", "run", "createdAt", "dueAt", "deadlineAt"] as const;
+const NEW = [
+  "namespace",
+  "id",
+  "work",
+  "spec",
+  "facts",
+  "createdAt",
+  "dueAt",
+  "deadlineAt",
+] as const;
 
 /**
  * Whether the fast path can store this Job: a first-attempt success on `worker`, with a key that

@@ -1,5 +1,5 @@
 import type { JobRecord } from "../../model/records.ts";
-import type { Row, Run } from "../database.ts";
+import type { Exec, Row } from "../database.ts";
 import { worksOf } from "../notifications.ts";
 import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
 import { NEW_EDGE } from "../sql/job-data-statements.ts";
@@ -34,23 +34,23 @@ export function callerEnqueue(
       where (select count(*) from added) = $3::int
       on conflict (namespace, id, after_id) do update set state = excluded.state)
     ${MAIN_QUERY} select namespace, id from added`;
-  const insert = (run: Run, jobs: readonly JobRecord[]): Promise<readonly Row[]> => {
+  const insert = (exec: Exec, jobs: readonly JobRecord[]): Promise<readonly Row[]> => {
     const [job] = jobs;
     if (job === undefined || jobs.length > 1 || !isFresh(job)) {
-      return run(insertMany, [insertRows(jobs)]);
+      return exec(insertMany, [insertRows(jobs)]);
     }
-    const { namespace, id, work, spec, run: facts = null, createdAt } = job;
+    const { namespace, id, work, spec, facts = null, createdAt } = job;
     const { dueAt = null, deadlineAt = null } = job;
-    return run(insertOne, [namespace, id, work, spec, facts, createdAt, dueAt, deadlineAt]);
+    return exec(insertOne, [namespace, id, work, spec, facts, createdAt, dueAt, deadlineAt]);
   };
   return {
     async insertWithin(transaction, jobs) {
-      const run = database.within(transaction);
-      const added = await insert(run, jobs);
-      if (added.length > 0) await database.notify("jobs", run, worksOf(jobs));
+      const exec = database.within(transaction);
+      const added = await insert(exec, jobs);
+      if (added.length > 0) await database.notify("jobs", exec, worksOf(jobs));
       return added;
     },
-    insertWithEdges: (run, jobs, items) =>
-      run(insertWithEdges, [insertRows(jobs), { columns: NEW_EDGE, items }, jobs.length]),
+    insertWithEdges: (exec, jobs, items) =>
+      exec(insertWithEdges, [insertRows(jobs), { columns: NEW_EDGE, items }, jobs.length]),
   };
 }

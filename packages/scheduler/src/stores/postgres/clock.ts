@@ -1,9 +1,9 @@
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
 import { inNeutralContext } from "../../model/neutral-context.ts";
-import type { Run } from "../database.ts";
+import type { Exec } from "../database.ts";
 import type { InternalStore } from "../store.ts";
-import type { Calls } from "./calls.ts";
+import type { PooledSessions } from "./pooled-sessions.ts";
 import { within } from "./transaction.ts";
 
 const READ_MS = 10_000;
@@ -13,7 +13,7 @@ const CHECK_MS = 1_000;
 const LATE_MS = 100;
 const TRIES = 5;
 /** A larger correction means that the server's clock was set. */
-const STEP_MS = 500;
+const JUMP_MS = 500;
 /**
  * The time that other processes are given, after the server's clock has jumped, to read it again
  * and renew their leases.
@@ -30,7 +30,7 @@ interface ClockUser {
   /** Whether a scheduler of this process is started. */
   isWorker(): boolean;
   /** Called when the database's clock has jumped forward or back. */
-  onStep(): void;
+  onJump(): void;
 }
 
 export type DatabaseClock = ReturnType<typeof databaseClock>;
@@ -39,32 +39,32 @@ export type DatabaseClock = ReturnType<typeof databaseClock>;
  * Tracks the database's clock. It is queried periodically and extrapolated with the monotonic
  * clock, so a wrong or changed wall clock on this machine has no effect.
  */
-export function databaseClock(calls: Calls, { isWorker, onStep }: ClockUser) {
+export function databaseClock(sessions: PooledSessions, { isWorker, onJump }: ClockUser) {
   let offset = wallLead();
   let leadAtReading = offset;
   let refreshing: Promise<void> | undefined;
   let isKnown = false;
   let isStarted = false;
-  /** The clock offset before the last step, and until when other processes may still use it. */
+  /** The clock offset before the last jump, and until when other processes may still use it. */
   let previous = { offset, until: -Infinity };
   let reading: ReturnType<typeof setInterval> | undefined;
   const now = (): Instant => Math.floor(performance.now() + offset);
   const correct = (next: number): void => {
     const before = offset;
     offset = next;
-    if (!isStarted || Math.abs(next - before) <= STEP_MS) return;
-    // Do not report a clock step if this process was only suspended, as a serverless function is. A
+    if (!isStarted || Math.abs(next - before) <= JUMP_MS) return;
+    // Do not report a clock jump if this process was only suspended, as a serverless function is. A
     // worker does report it, because the other workers may have been suspended too.
     if (isStale() && !isWorker()) return;
     previous = { offset: before, until: performance.now() + SETTLE_MS };
-    onStep();
+    onJump();
   };
   /** The offset closest to the current one that fits the server's timestamp `at`. */
   const nearest = (at: number, sentAt: number): number =>
     Math.min(Math.max(offset, at - performance.now()), at - sentAt);
-  const read = async (run: Run): Promise<void> => {
+  const read = async (exec: Exec): Promise<void> => {
     const [sentAt, lead] = [performance.now(), wallLead()];
-    const rows = await run("select extract(epoch from clock_timestamp())::float8 as at", []);
+    const rows = await exec("select extract(epoch from clock_timestamp())::float8 as at", []);
     const took = performance.now() - sentAt;
     const at = Number((rows[0] as { at: unknown }).at) * 1000;
     correct(took > LATE_MS && isKnown ? nearest(at, sentAt) : at - sentAt - took / 2);
@@ -72,7 +72,7 @@ export function databaseClock(calls: Calls, { isWorker, onStep }: ClockUser) {
     leadAtReading = lead;
   };
   // The client is checked out first, so that a wait for the pool does not skew the reading.
-  const readAgain = () => calls.withSession(({ runBare }) => read(runBare));
+  const readAgain = () => sessions.withSession(({ execBare }) => read(execBare));
   // True if the process may have been suspended since the last reading. A wall clock that was set
   // forward looks the same, so only a new query can tell the time.
   const isStale = (): boolean => isStarted && wallLead() - leadAtReading > LATE_MS;
@@ -133,7 +133,7 @@ export function databaseClock(calls: Calls, { isWorker, onStep }: ClockUser) {
 
 /**
  * Wraps a store so that it queries the database's clock again before a lease or deadline counts as
- * expired. Another process may have written it after a clock step that this process has not
+ * expired. Another process may have written it after a clock jump that this process has not
  * noticed.
  */
 export function withDatabaseClock(store: InternalStore, clock: DatabaseClock): InternalStore {

@@ -2,7 +2,7 @@
 
 import { performance } from "node:perf_hooks";
 import { inNeutralContext } from "../../model/neutral-context.ts";
-import type { Run } from "../database.ts";
+import type { Exec } from "../database.ts";
 import type { Topic } from "../notifications.ts";
 import type { TransactionStatus } from "../store.ts";
 import { clearTimer, setTimer } from "./waiting.ts";
@@ -35,10 +35,10 @@ export interface CommitWatcher {
 
 /** The status of each transaction, in the order of `xids`. */
 export async function readStatuses(
-  run: Run,
+  exec: Exec,
   xids: readonly (string | undefined)[],
 ): Promise<readonly TransactionStatus[]> {
-  const rows = await run(ENDED, [`{${[...new Set(xids)].filter(Boolean)}}`]);
+  const rows = await exec(ENDED, [`{${[...new Set(xids)].filter(Boolean)}}`]);
   const ended = new Map<unknown, TransactionStatus>(
     rows.map((row) => [row.id, row.is_aborted ? "rolledBack" : "committed"]),
   );
@@ -46,7 +46,7 @@ export async function readStatuses(
 }
 
 export function commitWatcher(
-  run: Run,
+  exec: Exec,
   notify: (...notification: Notification) => unknown,
 ): CommitWatcher {
   /** The distinct notifications of each open transaction. */
@@ -68,7 +68,7 @@ export function commitWatcher(
   const poll = async (): Promise<void> => {
     const xids = [...open.keys()];
     isPolling = true;
-    const statuses = await readStatuses(run, xids).catch(() => []);
+    const statuses = await readStatuses(exec, xids).catch(() => []);
     isPolling = false;
     // Notify after a rollback too: it can unlock a Job that claims have skipped.
     const ended = xids.filter((_, i) => (statuses[i] ?? "open") !== "open");

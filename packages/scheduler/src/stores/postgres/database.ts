@@ -1,9 +1,8 @@
 import { performance } from "node:perf_hooks";
-import { type Database, ignoreEnded, type Run, type Statement } from "../database.ts";
+import { type Database, type Exec, ignoreEnded, type Statement } from "../database.ts";
 import { emitter, type PeerChannel, type StoreWarning, type Topic } from "../notifications.ts";
 import type { SqlDatabase } from "../sql/dialect.ts";
 import { MAIN_QUERY, postgresDialect } from "../sql/postgres-dialect.ts";
-import { type Calls, lockRetryMs, pooledCalls } from "./calls.ts";
 import { type DatabaseClock, databaseClock } from "./clock.ts";
 import { commitWatcher } from "./commit-watcher.ts";
 import { exposureWarning } from "./default-privileges.ts";
@@ -14,9 +13,10 @@ import { checkMigrated, migrateWithin, migrateWithRetries, runMigration } from "
 import { quoteIfReserved } from "./names.ts";
 import { notifications } from "./notifications.ts";
 import { type PostgresPool, sizeOf, timeoutsOf } from "./pool.ts";
+import { lockRetryMs, type PooledSessions, pooledSessions } from "./pooled-sessions.ts";
 import { awaitStandby } from "./replication.ts";
 import { statistics } from "./statistics.ts";
-import { type CallerRun, isCallerRun, within } from "./transaction.ts";
+import { type CallerExec, isCallerExec, within } from "./transaction.ts";
 import { limiter } from "./waiting.ts";
 
 const QUIET_MS = 250;
@@ -32,33 +32,33 @@ export function postgresDatabase(
   mayMigrate = true,
 ): {
   readonly database: SqlDatabase;
-  readonly calls: Calls;
+  readonly sessions: PooledSessions;
   readonly clock: DatabaseClock;
   readonly peers: PeerChannel;
 } {
   const warnings = emitter<[StoreWarning]>();
   const warn = warnings.emit;
-  const calls = pooledCalls(pool, schema, listenerOf(listen).suspect);
-  const { run } = calls;
-  const notifier = notifications({ pool, listen, schema, calls, warn });
-  const clock = databaseClock(calls, {
+  const sessions = pooledSessions(pool, schema, listenerOf(listen).suspect);
+  const { exec } = sessions;
+  const notifier = notifications({ pool, listen, schema, sessions, warn });
+  const clock = databaseClock(sessions, {
     isWorker: notifier.hasListeners,
     // After a clock step, all timers are wrong, so wake the loops. The pass over schedules also
     // repairs the Jobs that a backward step has postponed.
-    onStep() {
+    onJump() {
       for (const topic of ["schedules", "jobs"] as const) void notifier.notify(topic, undefined);
     },
   });
   const prefix = quoteIfReserved(schema);
   const isSingleClient = sizeOf(pool) === 1 && listen === pool;
-  const planner = statistics(run, prefix);
+  const planner = statistics(exec, prefix);
   /**
    * Incremented when the store closes or a scheduler unsubscribes from warnings. A migration stops
    * retrying once this has changed and no scheduler is left.
    */
   let cancellations = 0;
   let settings: ServerSettings = { allowsPrepared: false };
-  const watcher = commitWatcher(run, notifier.notify);
+  const watcher = commitWatcher(exec, notifier.notify);
   let enqueuedAt = -Infinity;
   /**
    * Notifies workers of a write in a caller's transaction, normally with a NOTIFY in it, which lets
@@ -67,13 +67,13 @@ export function postgresDatabase(
    * server allows prepared transactions, the commit watcher notifies after the transaction instead.
    */
   const notifyForCaller = async (
-    own: CallerRun,
+    own: CallerExec,
     topic: Topic,
     works?: readonly string[],
   ): Promise<void> => {
     const isBusy = topic === "jobs" && Math.abs(clock.now() - enqueuedAt) <= QUIET_MS;
     if (topic === "jobs") enqueuedAt = clock.now();
-    const { xid } = own.call;
+    const { xid } = own.guard;
     if (xid === undefined || !(isBusy || settings.allowsPrepared)) {
       if (await own(...notifier.statement(topic, works)).catch(ignoreEnded)) return;
     }
@@ -84,16 +84,16 @@ export function postgresDatabase(
     async open() {
       const before = cancellations;
       const isCancelled = () => cancellations > before && !warnings.hasListeners();
-      if (mayMigrate) await migrateWithRetries(calls, schema, { warn, isCancelled });
-      else await checkMigrated(run, schema);
-      settings = await checkHealth(run, schema, { warn, isSingleClient });
-      const exposure = await exposureWarning(calls, schema);
+      if (mayMigrate) await migrateWithRetries(sessions, schema, { warn, isCancelled });
+      else await checkMigrated(exec, schema);
+      settings = await checkHealth(exec, schema, { warn, isSingleClient });
+      const exposure = await exposureWarning(sessions, schema);
       if (exposure) warn(exposure);
       await clock.start();
     },
     async openWithin(transaction) {
       const own = within(transaction);
-      if (mayMigrate) await migrateWithin(own, calls, schema);
+      if (mayMigrate) await migrateWithin(own, sessions, schema);
       else await checkMigrated(own, schema);
       // Drop the warnings here, because `open` also runs and reports them.
       settings = await checkHealth(own, schema, { warn: () => undefined, isSingleClient });
@@ -104,25 +104,26 @@ export function postgresDatabase(
       clock.stop();
       planner.stop();
       const topics = watcher.close();
-      if (topics.length > 0) await database.sendAll(run, [], topics).catch(() => undefined);
+      if (topics.length > 0) await database.sendAll(exec, [], topics).catch(() => undefined);
     },
     now: clock.now,
     writers: 2,
-    run,
-    urgent: heartbeats(pool, schema, listenerOf(listen), calls),
-    transact: transactions(calls, warn),
-    awaitStandby: () => calls.withSession((session) => awaitStandby(session, prefix)),
+    exec,
+    urgent: heartbeats(pool, schema, listenerOf(listen), sessions),
+    transact: transactions(sessions, warn),
+    awaitStandby: () => sessions.withSession((session) => awaitStandby(session, prefix)),
     forEnqueue(isOneCall) {
       const options = { onLock: isOneCall ? "waitOrPoll" : "split" } as const;
       return {
-        run: (text, values) => calls.withSession((session) => session.run(text, values), options),
-        transact: (work) => calls.withSession((session) => session.transact(work), options),
+        exec: (text, values) =>
+          sessions.withSession((session) => session.exec(text, values), options),
+        transact: (body) => sessions.withSession((session) => session.transact(body), options),
       };
     },
-    async sendAll(run, statements, topics) {
-      const included = isCallerRun(run) ? [] : topics.map((topic) => notifier.statement(topic));
-      await run(...together([...statements, ...included]));
-      if (isCallerRun(run)) for (const topic of topics) await notifyForCaller(run, topic);
+    async sendAll(exec, statements, topics) {
+      const included = isCallerExec(exec) ? [] : topics.map((topic) => notifier.statement(topic));
+      await exec(...together([...statements, ...included]));
+      if (isCallerExec(exec)) for (const topic of topics) await notifyForCaller(exec, topic);
     },
     within,
     onNews: notifier.onNews,
@@ -136,33 +137,41 @@ export function postgresDatabase(
     grew: planner.grew,
     async notify(topic, own, works) {
       if (own === undefined) await notifier.notify(topic, works);
-      else if (isCallerRun(own)) await notifyForCaller(own, topic, works);
+      else if (isCallerExec(own)) await notifyForCaller(own, topic, works);
       else await own(...notifier.statement(topic, works));
     },
   };
-  return { database, calls, clock, peers: notifier.peers };
+  return { database, sessions, clock, peers: notifier.peers };
 }
 
-function transactions(calls: Calls, warn: (warning: StoreWarning) => void): Database["transact"] {
-  return (work, options) =>
+function transactions(
+  sessions: PooledSessions,
+  warn: (warning: StoreWarning) => void,
+): Database["transact"] {
+  return (body, options) =>
     options?.isMigration
-      ? runMigration(calls, work, warn)
-      : calls.withSession((session) => session.transact(work));
+      ? runMigration(sessions, body, warn)
+      : sessions.withSession((session) => session.transact(body));
 }
 
 /**
- * Returns the `Run` for heartbeats. It uses the listen connection, which handlers cannot exhaust,
+ * Returns the `Exec` for heartbeats. It uses the listen connection, which handlers cannot exhaust,
  * and falls back to the pool, so statements must be idempotent. They are sent in order, so that an
  * older renewal never shortens a lease.
  */
-function heartbeats(pool: PostgresPool, schema: string, listener: Listener, calls: Calls): Run {
-  const viaPool: Run = (text, values) =>
-    calls.withSession(({ run }) => run(text, values), { isUrgent: true });
-  const inTurn = limiter(1);
+function heartbeats(
+  pool: PostgresPool,
+  schema: string,
+  listener: Listener,
+  sessions: PooledSessions,
+): Exec {
+  const viaPool: Exec = (text, values) =>
+    sessions.withSession(({ exec }) => exec(text, values), { isUrgent: true });
+  const exclusively = limiter(1);
   const { responseMs } = timeoutsOf(pool);
   return (text, values) => {
     const retryUntil = performance.now() + lockRetryMs(pool);
-    const send = async (): ReturnType<Run> => {
+    const send = async (): ReturnType<Exec> => {
       const reserved = listener.reservedFor(pool);
       if (reserved === undefined) return viaPool(text, values);
       try {
@@ -173,7 +182,7 @@ function heartbeats(pool: PostgresPool, schema: string, listener: Listener, call
         throw await lockError(reserved, { schema, retryMs: lockRetryMs(pool) }, error);
       }
     };
-    return inTurn(send, responseMs, () => noResponse(responseMs));
+    return exclusively(send, responseMs, () => noResponse(responseMs));
   };
 }
 

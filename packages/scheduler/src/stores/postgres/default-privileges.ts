@@ -2,10 +2,9 @@ import { isStoreError } from "../../errors/errors.ts";
 import type { Row } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { quoteName } from "../sql/builder.ts";
-
-import type { Calls } from "./calls.ts";
 import { schedulerMigrations } from "./migrations/list.ts";
 import { PUBLIC_CALLS } from "./migrations/routines.ts";
+import type { PooledSessions } from "./pooled-sessions.ts";
 
 /**
  * The other roles that can reach the Jobs through default privileges. $1 is the schema, $2 its
@@ -41,16 +40,16 @@ const INSPECTION = `
 
 /** The warning for a schema whose Jobs other roles can reach through default privileges. */
 export async function exposureWarning(
-  calls: Calls,
+  sessions: PooledSessions,
   schema: string,
 ): Promise<StoreWarning | undefined> {
   const qualified = (name: string): string => `${quoteName(schema)}.${name}`;
-  const { migrations, stepsTable } = schedulerMigrations(schema);
+  const { migrations, migrationsTable } = schedulerMigrations(schema);
   const declared = migrations.flatMap(({ tables = [], views = [] }) => [...tables, ...views]);
-  const tables = [...new Set([stepsTable, ...declared])].map(qualified);
+  const tables = [...new Set([migrationsTable, ...declared])].map(qualified);
   const functions = PUBLIC_CALLS.map(qualified);
-  const [{ roles } = {}] = await calls
-    .withSession(({ runBare }) => runBare(INSPECTION, [schema, tables, functions]))
+  const [{ roles } = {}] = await sessions
+    .withSession(({ execBare }) => execBare(INSPECTION, [schema, tables, functions]))
     // Ignore other errors: a restricted role, or a PostgreSQL-compatible server, may be unable to
     // read these catalogs and still run Jobs.
     .catch((error): readonly Row[] => {

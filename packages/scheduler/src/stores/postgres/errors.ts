@@ -1,5 +1,5 @@
 import { isStoreError, StoreError, type StoreErrorCode } from "../../errors/errors.ts";
-import type { Run } from "../database.ts";
+import type { Exec } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { quoteName } from "../sql/builder.ts";
 import { type Index, indexesOf } from "../sql/migrate.ts";
@@ -211,11 +211,11 @@ interface LockWait {
  * waits for a lost standby or client, the code is `unreachable` instead of `locked`.
  */
 export async function lockError(
-  run: Run,
+  exec: Exec,
   { schema, retryMs }: LockWait,
   cause: unknown,
 ): Promise<StoreError> {
-  const [holder] = await run(LOCK_HOLDER, [schema, retryMs / 2]).catch(() => []);
+  const [holder] = await exec(LOCK_HOLDER, [schema, retryMs / 2]).catch(() => []);
   let reason = `lock timeout in the PostgreSQL schema ${schema}`;
   if (holder !== undefined) {
     const { pid, mode, relname, application_name: application, awaited } = holder;

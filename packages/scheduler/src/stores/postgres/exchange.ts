@@ -16,7 +16,7 @@ import {
   storedFlags,
 } from "../exchange.ts";
 import { fairnessOf, isInTimeWindow, type LeftFor, withOffers } from "../fairness.ts";
-import type { Scope } from "../flow.ts";
+import type { WorkGroup } from "../flow.ts";
 import { HAS_NOTICES } from "../notifications.ts";
 import { type Findings, limitsReport, stateOf } from "../queue-state.ts";
 import { INDEX_ORDER, select } from "../sql/builder.ts";
@@ -24,10 +24,10 @@ import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
 import { takenJob } from "../sql/job-rows.ts";
 import { byKey, updateRows, writeRows } from "../sql/jobs.ts";
 import { isUsualSuccess, successValues, writtenBy } from "./batch-writes.ts";
-import type { Calls } from "./calls.ts";
 import { LOCK_TIMEOUT, sqlStateOf } from "./errors.ts";
 import { versioned } from "./migrations/routines.ts";
 import type { CallOperation } from "./operations.ts";
+import type { PooledSessions } from "./pooled-sessions.ts";
 import type { Session } from "./session.ts";
 
 /**
@@ -56,7 +56,7 @@ const BOOKMARK_MS = 1_000;
 const BOOKMARK_MARGIN_MS = 5_000;
 
 interface ExchangeOptions {
-  readonly calls: Calls;
+  readonly sessions: PooledSessions;
   readonly call: CallOperation;
   /**
    * The prefix that turns a queue's name into the name of its advisory lock. All releases must use
@@ -159,7 +159,7 @@ export function postgresExchange(database: SqlDatabase, options: ExchangeOptions
   }
 
   return (request) =>
-    options.calls.withSession((session) =>
+    options.sessions.withSession((session) =>
       send(session, request).catch(async (error: unknown) => {
         if (sqlStateOf(error) !== LOCK_TIMEOUT || request.writes.length === 0) throw error;
         const stored = request.writes.map(() => false);
@@ -308,10 +308,11 @@ function bookmarkOf({ cursor }: QueueRequest, now: Instant): Bookmark | undefine
   return bookmark && isInTimeWindow(now, bookmark.setAt, BOOKMARK_MS) ? bookmark : undefined;
 }
 
-export function postgresGroupWaker({ run, table, now }: SqlDatabase): JobDriver["wakeGroups"] {
+export function postgresGroupWaker({ exec, table, now }: SqlDatabase): JobDriver["wakeGroups"] {
   const text = `select handler as work, next_group as "groupKey"
     from ${table(versioned("repair_turns"))}($1, $2, $3, $4)`;
-  return (after, limit) => select<Scope>(run, text, [after.work, after.groupKey, limit, now()]);
+  return (after, limit) =>
+    select<WorkGroup>(exec, text, [after.work, after.groupKey, limit, now()]);
 }
 
 /**

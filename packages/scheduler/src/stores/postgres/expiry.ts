@@ -33,10 +33,10 @@ export function postgresExpiry(database: Database, isClockReal: boolean): Expiry
     try {
       // Read the oldest retention hold before deleting. If its transaction commits just after the
       // deletion's snapshot, the deletion sees neither the lock nor the new dependencies.
-      const [{ hold = null } = {}] = await database.run(oldest, []);
+      const [{ hold = null } = {}] = await database.exec(oldest, []);
       const values = [now, from, limit, lockName, ...keptValues(kept), hold];
       const options = { isClockReal, keepsLatest: kept.keepsLatestRuns === true };
-      const rows = await database.run(deleteExpiredStatement(database, options), values);
+      const rows = await database.exec(deleteExpiredStatement(database, options), values);
       const hasMore = rows[0]?.has_more === true;
       if (hasMore) cursor = Number(rows[0]?.next_from ?? START);
       return {

@@ -2,7 +2,7 @@
 // sequences, Job counts and encoding. On a healthy database they need only read privileges.
 
 import { StoreError } from "../../errors/errors.ts";
-import type { Run } from "../database.ts";
+import type { Exec } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { INDEX_ORDER, quoteName } from "../sql/builder.ts";
 import type { Index } from "../sql/migrate.ts";
@@ -27,12 +27,12 @@ interface HealthOptions {
  * and Job counts.
  */
 export async function checkHealth(
-  run: Run,
+  exec: Exec,
   schema: string,
   { warn, isSingleClient }: HealthOptions,
 ): Promise<ServerSettings> {
   const indexes = expectedIndexes(schema);
-  const [facts = {}] = await run(inspection(quoteName(schema), indexes), []);
+  const [facts = {}] = await exec(inspection(quoteName(schema), indexes), []);
   // Older releases of PGlite show only their compiler, Emscripten, in `version()`.
   if (/PGlite|Emscripten/.test(String(facts.version)) && !isSingleClient) {
     const reason = "the server is PGlite, whose connections share one session, and can lose Jobs";
@@ -44,8 +44,8 @@ export async function checkHealth(
   if (missing.some(({ isUnique }) => isUnique)) throw missingIndexError(schema, missing);
   if (missing.length > 0) warn(missingIndexWarning(schema, missing));
   const { client = "UTF8" } = facts;
-  if (client !== "UTF8") warn(await encodingWarning(run, schema, String(client)));
-  if (facts.may_repair) await repair(run, schema);
+  if (client !== "UTF8") warn(await encodingWarning(exec, schema, String(client)));
+  if (facts.may_repair) await repair(exec, schema);
   return { allowsPrepared: facts.allows_prepared === true };
 }
 
@@ -53,11 +53,11 @@ export async function checkHealth(
  * Rejects a wrong client encoding while the store is empty. Later it is only a warning, because
  * text that was written with this encoding reads correctly with no other.
  */
-async function encodingWarning(run: Run, schema: string, client: string): Promise<StoreWarning> {
+async function encodingWarning(exec: Exec, schema: string, client: string): Promise<StoreWarning> {
   const reason = `client_encoding is ${client}, not UTF8, so other clients misread all but ASCII`;
   const help = "remove the statement that sets client_encoding on the connections of this pool";
   const from = `select from ${quoteName(schema)}`;
-  const stored = await run(`${from}.jobs union all ${from}.schedules limit 1`, []);
+  const stored = await exec(`${from}.jobs union all ${from}.schedules limit 1`, []);
   if (stored.length === 0) throw new StoreError("failed", reason, help);
   return { code: "clientEncoding", message: `${reason}\nhelp: ${help}` };
 }
@@ -84,8 +84,8 @@ function inspection(schema: string, indexes: readonly Index[]): string {
         and current_setting('transaction_isolation') = 'read committed' as may_repair`;
 }
 
-async function repair(run: Run, schema: string): Promise<void> {
-  const behind = await run(`${advanceSequences(quoteName(schema))} ${INDEX_ORDER}`, []);
+async function repair(exec: Exec, schema: string): Promise<void> {
+  const behind = await exec(`${advanceSequences(quoteName(schema))} ${INDEX_ORDER}`, []);
   // Only the sequence of `jobs` must be advanced, because no other decides the order of execution.
   if (behind.some(({ owner, value }) => owner === "jobs" && value === null)) {
     const reason =
@@ -97,7 +97,7 @@ async function repair(run: Run, schema: string): Promise<void> {
   // Check that the counts are plausible: with triggers disabled, `jobs` can be emptied or loaded
   // without updating them.
   const [jobs, counts] = [`${quoteName(schema)}.jobs`, `${quoteName(schema)}.job_counts`];
-  const [row] = await run(
+  const [row] = await exec(
     `select coalesce(min(count) < 0, false)
         or coalesce(sum(count) > 0, false)
           <> ((select true from ${jobs} order by created_at desc limit 1) is not null) as is_wrong
@@ -106,5 +106,5 @@ async function repair(run: Run, schema: string): Promise<void> {
     [],
   );
   // Any delete on `job_counts`, even of no rows, fires a trigger that recounts the Jobs.
-  if (row?.is_wrong) await run(`delete from ${counts} where false`, []);
+  if (row?.is_wrong) await exec(`delete from ${counts} where false`, []);
 }

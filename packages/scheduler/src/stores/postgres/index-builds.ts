@@ -3,7 +3,7 @@
 // records each build before it starts, and other processes wait while that record is recent or a
 // build has locked the table.
 
-import type { Run } from "../database.ts";
+import type { Exec } from "../database.ts";
 import { quoteName } from "../sql/builder.ts";
 import type { Index } from "../sql/migrate.ts";
 import { noRowsIfDenied } from "./errors.ts";
@@ -32,34 +32,34 @@ export type BuildDecision =
 const START_SECONDS = 5;
 
 /** Whether a migration has left deferred work. */
-export async function hasDeferredWork(run: Run, set: WithLargeTable): Promise<boolean> {
-  const [row] = await run(`select ${canFinish(set)} as is_unfinished`, []);
+export async function hasDeferredWork(exec: Exec, set: WithLargeTable): Promise<boolean> {
+  const [row] = await exec(`select ${canFinish(set)} as is_unfinished`, []);
   return row?.is_unfinished === true;
 }
 
 /** Claims the next index build, or ends the migration if none is left. It needs a transaction. */
 export async function advance(
-  run: Run,
+  exec: Exec,
   set: PostgresMigrations & WithLargeTable,
 ): Promise<BuildDecision> {
-  await run(`select ${migrationLock(set)}`, []);
+  await exec(`select ${migrationLock(set)}`, []);
   // Any catalog read refreshes the session's catalog cache, which may be stale after the lock wait.
-  await run("select from pg_namespace limit 1", []);
-  if (!(await hasDeferredWork(run, set))) return { kind: "done" };
-  await run(checkOwner(set), []);
-  const [{ sees_activity } = {}] = await run(SEES_ACTIVITY, []);
+  await exec("select from pg_namespace limit 1", []);
+  if (!(await hasDeferredWork(exec, set))) return { kind: "done" };
+  await exec(checkOwner(set), []);
+  const [{ sees_activity } = {}] = await exec(SEES_ACTIVITY, []);
   // Look for running builds before missing indexes. In the other order, a build that ends in
   // between would look interrupted.
-  const isTableBusy = (await run(listBuilders(set, sees_activity === true), [])).length > 0;
-  const index = await firstMissing(run, set);
+  const isTableBusy = (await exec(listBuilders(set, sees_activity === true), [])).length > 0;
+  const index = await firstMissing(exec, set);
   if (index === undefined) {
-    await run(migrationStatement(set), []);
+    await exec(migrationStatement(set), []);
     return { kind: "done" };
   }
-  if (isTableBusy || (await run(recordBuild(set), [index.name])).length === 0) {
+  if (isTableBusy || (await exec(recordBuild(set), [index.name])).length === 0) {
     return { kind: "wait" };
   }
-  await run(dropInterrupted(set, index), []);
+  await exec(dropInterrupted(set, index), []);
   // `if not exists` is needed because, if this process starts late, another may have taken over the
   // build.
   return {
@@ -72,8 +72,8 @@ export async function advance(
  * The process id of the oldest transaction that an index build would wait for, if this role can see
  * it.
  */
-export async function findBlocker(run: Run): Promise<number | undefined> {
-  const [row] = await run(OLDEST_SNAPSHOT, []).catch(noRowsIfDenied);
+export async function findBlocker(exec: Exec): Promise<number | undefined> {
+  const [row] = await exec(OLDEST_SNAPSHOT, []).catch(noRowsIfDenied);
   return row?.pid as number | undefined;
 }
 
@@ -83,10 +83,10 @@ const OLDEST_SNAPSHOT = `select pid from pg_stat_activity
   order by xact_start
   limit 1`;
 
-async function firstMissing(run: Run, set: WithLargeTable): Promise<Index | undefined> {
+async function firstMissing(exec: Exec, set: WithLargeTable): Promise<Index | undefined> {
   const indexes = deferredIndexes(set);
   const checks = indexes.map((index) => `${isBuilt(set, index)} as ${index.name}`);
-  const [built = {}] = await run(`select ${checks.join(", ")}`, []);
+  const [built = {}] = await exec(`select ${checks.join(", ")}`, []);
   return indexes.find(({ name }) => !built[name]);
 }
 

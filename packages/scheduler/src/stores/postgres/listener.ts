@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import type { Run } from "../database.ts";
+import type { Exec } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { noResponse } from "./errors.ts";
 import type { PostgresClient, PostgresPool } from "./pool.ts";
@@ -10,9 +10,9 @@ import { clearTimer, limiter, setTimer, sleep } from "./waiting.ts";
 /** A store that waits for notifications. */
 export interface Subscriber {
   readonly channel: string;
-  /** The pool that the store writes to. `run` sends a statement through that pool. */
+  /** The pool that the store writes to. `exec` sends a statement through that pool. */
   readonly pool: PostgresPool;
-  readonly run: Run;
+  readonly exec: Exec;
   onNotification(payload: string): void;
   /** Called when notifications may have been missed. */
   poll(): void;
@@ -29,7 +29,7 @@ export interface Listener {
    * Runs statements on the listen connection. Undefined unless that connection is known to reach
    * the same database as `pool`.
    */
-  reservedFor(pool: PostgresPool): Run | undefined;
+  reservedFor(pool: PostgresPool): Exec | undefined;
   /**
    * Whether the connection listens on `channel`. Absent if an older copy of this package created
    * the listener.
@@ -85,7 +85,7 @@ function createListener(pool: PostgresPool): Listener {
         state.connection?.discard();
       };
     },
-    reservedFor: (other) => (other === pool || state.delivers ? state.connection?.run : undefined),
+    reservedFor: (other) => (other === pool || state.delivers ? state.connection?.exec : undefined),
     isListening: (channel) => channels.has(channel),
     suspect() {
       state.ticksSinceCheck = TICKS_PER_CHECK;
@@ -140,7 +140,7 @@ async function refresh(state: State, connection: Reserved): Promise<void> {
     }
   }
   const delivers =
-    state.delivers ?? (await connection.receivesFrom(first.run, first.pool === pool));
+    state.delivers ?? (await connection.receivesFrom(first.exec, first.pool === pool));
   if (!connection.isOpen()) return;
   state.delivers = delivers;
   if (delivers) return updateChannels(state, connection);
@@ -155,11 +155,11 @@ async function updateChannels(
   for (const channel of channels) {
     if (wanted.has(channel)) continue;
     channels.delete(channel);
-    await connection.run(`unlisten ${channel}`, []);
+    await connection.exec(`unlisten ${channel}`, []);
   }
   for (const { channel } of subscribers) {
     if (channels.has(channel)) continue;
-    await connection.run(`listen ${channel}`, []);
+    await connection.exec(`listen ${channel}`, []);
     if (!connection.isOpen()) return;
     channels.add(channel);
     for (const subscriber of subscribers) if (subscriber.channel === channel) subscriber.poll();
@@ -183,12 +183,12 @@ function staleInstances(count: number): StoreWarning {
 
 /** A client that stays checked out, for notifications and heartbeats. */
 export interface Reserved {
-  readonly run: Run;
+  readonly exec: Exec;
   /**
    * Whether notifications sent through `sender` arrive on this connection. Rejects if the probe
    * fails.
    */
-  receivesFrom(sender: Run, isSamePool: boolean): Promise<boolean>;
+  receivesFrom(sender: Exec, isSamePool: boolean): Promise<boolean>;
   /** Discards the connection if it is read-only or does not respond. */
   check(): Promise<void>;
   discard(): void;
@@ -212,7 +212,7 @@ const PROBE_CHECK_MS = 10;
 function reserve(pool: PostgresPool, client: PostgresClient, events: ReservedEvents): Reserved {
   const session = sessionOn(client, timeoutsOf(pool, RESPONSE_MS));
   const waitMs = timeoutsOf(pool).responseMs;
-  const inTurn = limiter(1);
+  const exclusively = limiter(1);
   const probe = `mesh_probe_${randomUUID().replaceAll("-", "")}`;
   let hasProbeArrived = false;
   let isOpen = true;
@@ -223,14 +223,14 @@ function reserve(pool: PostgresPool, client: PostgresClient, events: ReservedEve
     events.onClose();
   };
   const serialized =
-    (send: Run): Run =>
+    (send: Exec): Exec =>
     (text, values) =>
-      inTurn(
+      exclusively(
         () => send(text, values).finally(() => session.isBroken() && discard()),
         waitMs,
         () => noResponse(waitMs),
       );
-  const run = serialized(session.run);
+  const exec = serialized(session.exec);
   client.on("error", discard);
   client.on("notification", (message) => {
     const { channel = "", payload = "" } = message as { channel?: string; payload?: string };
@@ -238,26 +238,26 @@ function reserve(pool: PostgresPool, client: PostgresClient, events: ReservedEve
     else events.onNotification(channel, payload);
   });
   return {
-    run,
+    exec,
     discard,
     isOpen: () => isOpen,
     async check() {
       const text = "select current_setting('transaction_read_only') = 'on' as read_only";
-      const [row] = await serialized(session.runBare)(text, []).catch(() => []);
+      const [row] = await serialized(session.execBare)(text, []).catch(() => []);
       if (row?.read_only) discard();
     },
     async receivesFrom(sender, isSamePool) {
       // The connection is direct if the process id from the handshake is the backend's. A pooler
       // makes up its own id.
-      const isDirect = (await backendOf(run)) === (client as { processID?: number }).processID;
-      if (!isDirect && (await sharesBackends(run, sender))) return false;
-      await run(`listen ${probe}`, []);
-      await (isDirect && isSamePool ? run : sender)("select pg_notify($1, '')", [probe]);
+      const isDirect = (await backendOf(exec)) === (client as { processID?: number }).processID;
+      if (!isDirect && (await sharesBackends(exec, sender))) return false;
+      await exec(`listen ${probe}`, []);
+      await (isDirect && isSamePool ? exec : sender)("select pg_notify($1, '')", [probe]);
       for (let i = 0; i < PROBE_CHECKS && isOpen && !hasProbeArrived; i += 1) {
         await sleep(PROBE_CHECK_MS);
       }
       const hasArrivedWhileIdle = hasProbeArrived;
-      await run(`unlisten ${probe}`, []);
+      await exec(`unlisten ${probe}`, []);
       return hasArrivedWhileIdle;
     },
   };
@@ -268,7 +268,7 @@ function reserve(pool: PostgresPool, client: PostgresClient, events: ReservedEve
  * one. It avoids LISTEN, which would stay active on a server connection that other clients get
  * next.
  */
-async function sharesBackends(own: Run, other: Run): Promise<boolean> {
+async function sharesBackends(own: Exec, other: Exec): Promise<boolean> {
   const first = await backendOf(own);
   for (let round = 0; round < PID_ROUNDS; round += 1) {
     if ((await backendOf(own)) !== first || (await backendOf(other)) === first) return true;
@@ -276,7 +276,7 @@ async function sharesBackends(own: Run, other: Run): Promise<boolean> {
   return false;
 }
 
-async function backendOf(run: Run): Promise<unknown> {
-  const [row] = await run("select pg_backend_pid() as pid", []);
+async function backendOf(exec: Exec): Promise<unknown> {
+  const [row] = await exec("select pg_backend_pid() as pid", []);
   return row?.pid;
 }

@@ -1,15 +1,15 @@
 import { performance } from "node:perf_hooks";
 import { isCallError, isStoreError, migrationError, StoreError } from "../../errors/errors.ts";
-import type { Run } from "../database.ts";
+import type { Exec } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { migrate, needsMigration } from "../sql/migrate.ts";
-import type { Calls } from "./calls.ts";
 import { LOCK_TIMEOUT, PERMISSION_DENIED, sqlStateOf } from "./errors.ts";
 import { advance, type BuildDecision, findBlocker, hasDeferredWork } from "./index-builds.ts";
 import { OLDER_WORKER, STOP_OLDER_WORKERS } from "./migrations/014-keys.ts";
 import { schedulerMigrations } from "./migrations/list.ts";
 import { migrationLock, postgresTarget } from "./migrations/script.ts";
 import type { Timeouts } from "./pool.ts";
+import type { PooledSessions } from "./pooled-sessions.ts";
 import { explainUnsupported } from "./server-kind.ts";
 import type { Session } from "./session.ts";
 import { sleep, UNLIMITED_MS } from "./waiting.ts";
@@ -50,28 +50,28 @@ interface MigrationOptions {
 
 /** Brings the schema up to date. It retries after lock timeouts until `isCancelled` is true. */
 export async function migrateWithRetries(
-  calls: Calls,
+  sessions: PooledSessions,
   schema: string,
   { warn, isCancelled = () => false }: MigrationOptions,
 ): Promise<void> {
   let hasConnected = false;
   const check = (session: Session): Promise<boolean> => {
     hasConnected = true;
-    return isIncomplete(session.run, schema);
+    return isIncomplete(session.exec, schema);
   };
   let warnAt = 0;
   for (;;) {
     try {
-      if (await calls.withSession(check, { retriesLocks: false })) {
-        await withReminder(warn, () => upgrade(calls, schema, { warn, isCancelled })).catch(
+      if (await sessions.withSession(check, { retriesLocks: false })) {
+        await withReminder(warn, () => upgrade(sessions, schema, { warn, isCancelled })).catch(
           (error) => explainDenial(schema, error),
         );
-      } else await repair(calls, schema);
+      } else await repair(sessions, schema);
       return;
     } catch (error) {
       if (sqlStateOf(error) !== LOCK_TIMEOUT) {
         const failed = failure(schema, error);
-        throw hasConnected ? await explainUnsupported(calls, failed) : failed;
+        throw hasConnected ? await explainUnsupported(sessions, failed) : failed;
       }
       if (performance.now() >= warnAt) {
         warnAt = performance.now() + WARN_MS;
@@ -89,14 +89,14 @@ export async function migrateWithRetries(
  * retries of the scheduler's own migrations.
  */
 export async function runMigration<T>(
-  calls: Calls,
-  work: (run: Run) => Promise<T>,
+  sessions: PooledSessions,
+  body: (exec: Exec) => Promise<T>,
   warn: Warn,
 ): Promise<T> {
   return withReminder(warn, async () => {
     for (;;) {
       try {
-        return await withMigrationSession(calls, (session) => commit(session, work));
+        return await withMigrationSession(sessions, (session) => commit(session, body));
       } catch (error) {
         if (sqlStateOf(error) !== LOCK_TIMEOUT) throw error;
         await sleep(RETRY_MS * (1 + Math.random()));
@@ -109,20 +109,24 @@ export async function runMigration<T>(
  * Applies the missing steps in a caller's transaction, where a failure cannot be retried. Deferred
  * work is left to `migrateWithRetries`, whose index builds wait for that transaction.
  */
-export async function migrateWithin(run: Run, calls: Calls, schema: string): Promise<void> {
+export async function migrateWithin(
+  exec: Exec,
+  sessions: PooledSessions,
+  schema: string,
+): Promise<void> {
   try {
-    if (!(await needsMigration(targetOf(schema), run))) return;
-    await migrate(targetOf(schema), run).catch((error) => explainDenial(schema, error));
+    if (!(await needsMigration(targetOf(schema), exec))) return;
+    await migrate(targetOf(schema), exec).catch((error) => explainDenial(schema, error));
   } catch (error) {
     // The caller's transaction has failed, so read the server's version through the pool.
-    throw await explainUnsupported(calls, failure(schema, error));
+    throw await explainUnsupported(sessions, failure(schema, error));
   }
 }
 
 /** Rejects unless the schema is up to date. It only reads. */
-export async function checkMigrated(run: Run, schema: string): Promise<void> {
-  if (!(await isIncomplete(run, schema))) return;
-  const state = (await hasDeferredWork(run, schedulerMigrations(schema)))
+export async function checkMigrated(exec: Exec, schema: string): Promise<void> {
+  if (!(await isIncomplete(exec, schema))) return;
+  const state = (await hasDeferredWork(exec, schedulerMigrations(schema)))
     ? "has a migration that is still running or was interrupted"
     : "is missing, was renamed or needs a migration";
   const reason = `the schema ${schema} ${state}, and migrate is false`;
@@ -135,13 +139,13 @@ export async function checkMigrated(run: Run, schema: string): Promise<void> {
  * with other migrating processes.
  */
 async function upgrade(
-  calls: Calls,
+  sessions: PooledSessions,
   schema: string,
   { warn, isCancelled }: Required<MigrationOptions>,
 ): Promise<void> {
   const set = schedulerMigrations(schema);
-  const applySteps = (run: Run) => migrate(postgresTarget(set), run);
-  await withMigrationSession(calls, (session) => commit(session, applySteps));
+  const applyMigrations = (exec: Exec) => migrate(postgresTarget(set), exec);
+  await withMigrationSession(sessions, (session) => commit(session, applyMigrations));
   const checkCancelled = (): void => {
     if (!isCancelled()) return;
     const reason = `the migration of the schema ${schema} was stopped before its last index`;
@@ -149,10 +153,10 @@ async function upgrade(
   };
   let lastBlocker: number | undefined;
   const buildNext = async (session: Session): Promise<BuildDecision> => {
-    const decision = await commit(session, (run) => advance(run, set));
+    const decision = await commit(session, (exec) => advance(exec, set));
     if (decision.kind !== "done") checkCancelled();
     if (decision.kind === "build") {
-      const blocker = await findBlocker(session.run);
+      const blocker = await findBlocker(session.exec);
       if (blocker !== undefined && blocker !== lastBlocker) warn(waitsFor(blocker));
       lastBlocker = blocker;
       await abandonable(session.runOutsideTransaction(decision.statement), checkCancelled);
@@ -160,20 +164,20 @@ async function upgrade(
     return decision;
   };
   for (;;) {
-    const { kind } = await withMigrationSession(calls, buildNext);
+    const { kind } = await withMigrationSession(sessions, buildNext);
     if (kind === "done") return;
     if (kind === "wait") await sleep(RETRY_MS);
   }
 }
 
 /** Runs the schema's `Repair`, if needed, when no migration is pending. An upgrade includes it. */
-async function repair(calls: Calls, schema: string): Promise<void> {
+async function repair(sessions: PooledSessions, schema: string): Promise<void> {
   const set = schedulerMigrations(schema);
   if (set.repair === undefined) return;
-  const [row] = await calls.run(`select ${set.repair.isNeeded} as is_needed`, []);
+  const [row] = await sessions.exec(`select ${set.repair.isNeeded} as is_needed`, []);
   if (!row?.is_needed) return;
   const text = `do $$ begin perform ${migrationLock(set)}; ${set.repair.statement}; end $$`;
-  await withMigrationSession(calls, ({ run }) => run(text, []));
+  await withMigrationSession(sessions, ({ exec }) => exec(text, []));
 }
 
 /** Stops waiting for a build once `check` throws. The server may still complete that build. */
@@ -183,27 +187,29 @@ async function abandonable(build: Promise<void>, check: () => void): Promise<voi
 }
 
 const withMigrationSession = <T>(
-  calls: Calls,
-  work: (session: Session) => Promise<T>,
+  sessions: PooledSessions,
+  body: (session: Session) => Promise<T>,
 ): Promise<T> =>
-  calls.withSession(work, { timeouts: TIMEOUTS, retriesLocks: false }).catch(explainInterruption);
+  sessions
+    .withSession(body, { timeouts: TIMEOUTS, retriesLocks: false })
+    .catch(explainInterruption);
 
-const commit = <T>(session: Session, work: (run: Run) => Promise<T>): Promise<T> =>
-  session.transact((run) => run(NO_TRANSACTION_TIMEOUT, []).then(() => work(run)));
+const commit = <T>(session: Session, body: (exec: Exec) => Promise<T>): Promise<T> =>
+  session.transact((exec) => exec(NO_TRANSACTION_TIMEOUT, []).then(() => body(exec)));
 
 /**
- * Runs `work`, and warns every minute until it ends. A migration has no timeout, so a dead
+ * Runs `body`, and warns every minute until it ends. A migration has no timeout, so a dead
  * connection would otherwise go unnoticed.
  */
-function withReminder<T>(warn: Warn, work: () => Promise<T>): Promise<T> {
+function withReminder<T>(warn: Warn, body: () => Promise<T>): Promise<T> {
   const reminder = setInterval(() => warn(STILL_RUNNING), WARN_MS);
-  return work().finally(() => clearInterval(reminder));
+  return body().finally(() => clearInterval(reminder));
 }
 
 const targetOf = (schema: string) => postgresTarget(schedulerMigrations(schema));
-const isIncomplete = async (run: Run, schema: string): Promise<boolean> =>
-  (await needsMigration(targetOf(schema), run)) ||
-  hasDeferredWork(run, schedulerMigrations(schema));
+const isIncomplete = async (exec: Exec, schema: string): Promise<boolean> =>
+  (await needsMigration(targetOf(schema), exec)) ||
+  hasDeferredWork(exec, schedulerMigrations(schema));
 
 /**
  * Rethrows the error, with its own help text if the server interrupted the migration. The usual

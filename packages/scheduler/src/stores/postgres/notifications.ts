@@ -7,9 +7,9 @@ import {
   type StoreWarning,
   type Topic,
 } from "../notifications.ts";
-import type { Calls } from "./calls.ts";
 import { listenerOf } from "./listener.ts";
 import { ignore, type PostgresPool, sizeOf } from "./pool.ts";
+import type { PooledSessions } from "./pooled-sessions.ts";
 import { nextTick, setTimer } from "./waiting.ts";
 
 /**
@@ -34,12 +34,12 @@ interface NotificationOptions {
   readonly pool: PostgresPool;
   readonly listen: PostgresPool;
   readonly schema: string;
-  readonly calls: Calls;
+  readonly sessions: PooledSessions;
   readonly warn: (warning: StoreWarning) => void;
 }
 
 /** Notifies listeners in this process directly, and in the others through the database. */
-export function notifications({ pool, listen, schema, calls, warn }: NotificationOptions) {
+export function notifications({ pool, listen, schema, sessions, warn }: NotificationOptions) {
   const channel = `${schema}_news`;
   const self = Math.random().toString(36).slice(2);
   const listeners = new Set<NewsListener>();
@@ -61,14 +61,14 @@ export function notifications({ pool, listen, schema, calls, warn }: Notificatio
   };
   /** Sends a notification, and ignores errors: without it, a Job only waits for the next poll. */
   const send = (payload: string): Promise<void> =>
-    calls
-      .withSession(({ runBare }) => runBare(...statement(channel, payload)))
+    sessions
+      .withSession(({ execBare }) => execBare(...statement(channel, payload)))
       .then(ignore, ignore);
   const subscribe = (): (() => void) =>
     listenerOf(listen).subscribe({
       channel,
       pool,
-      run: calls.run,
+      exec: sessions.exec,
       onNotification(payload) {
         const [topic, origin = "", ...rest] = payload.split(" ");
         const [, sender, digits] = /^(.*)\.(\d{1,15})$/.exec(origin) ?? [];

@@ -1,14 +1,14 @@
 import { randomInt } from "node:crypto";
 import type { Row } from "../database.ts";
-import type { Calls } from "./calls.ts";
 import { noRowsIfDenied, PERMISSION_DENIED, sqlStateOf, unconfirmedCommit } from "./errors.ts";
 import { versioned } from "./migrations/routines.ts";
 import { quoteIfReserved } from "./names.ts";
 import { ignore } from "./pool.ts";
+import type { PooledSessions } from "./pooled-sessions.ts";
 import type { Session } from "./session.ts";
 import { setTimerWithGrace } from "./waiting.ts";
 
-/** Calls a function of `routines/operations.sql`, optionally with a shorter wait for locks. */
+/** PooledSessions a function of `routines/operations.sql`, optionally with a shorter wait for locks. */
 export type CallOperation = (
   session: Session,
   name: "enqueue" | "enqueue_new" | "exchange",
@@ -45,7 +45,7 @@ const CANCEL_WITHOUT_STANDBY = cancelIf("current_setting('synchronous_standby_na
  * Returns the function that calls the SQL operations. A call takes one round trip, unless the
  * defaults of the database or role must be overridden in a transaction block.
  */
-export function operationCaller(calls: Calls, schema: string): CallOperation {
+export function operationCaller(sessions: PooledSessions, schema: string): CallOperation {
   const prefix = quoteIfReserved(schema);
   let needsBlock = false;
   return async (session, name, given, lockMs = Infinity) => {
@@ -56,8 +56,8 @@ export function operationCaller(calls: Calls, schema: string): CallOperation {
     if (!needsBlock) {
       try {
         return await withCancellation(
-          calls,
-          session.runBare(text, values),
+          sessions,
+          session.execBare(text, values),
           id,
           timeouts.statementMs,
         );
@@ -66,13 +66,13 @@ export function operationCaller(calls: Calls, schema: string): CallOperation {
         needsBlock = true;
       }
     }
-    return session.run(text, values);
+    return session.exec(text, values);
   };
 }
 
 /** Settles like the call with this id, and cancels it on the server after `timeoutMs`. */
 async function withCancellation<T>(
-  calls: Calls,
+  sessions: PooledSessions,
   call: Promise<T>,
   id: number,
   timeoutMs: number,
@@ -86,7 +86,7 @@ async function withCancellation<T>(
     await found;
   };
   // Send the cancellation as urgent, because slow calls may hold all ordinary slots.
-  const onTimeout = () => void calls.withSession(cancel, { isUrgent: true }).catch(ignore);
+  const onTimeout = () => void sessions.withSession(cancel, { isUrgent: true }).catch(ignore);
   const clear = setTimerWithGrace(onTimeout, timeoutMs);
   const result = await call.finally(() => {
     isSettled = true;
@@ -99,10 +99,10 @@ async function withCancellation<T>(
 }
 
 /** Cancels the call with this id on the server. False if it has ended, or may not be cancelled. */
-async function sendCancellation({ run }: Session, id: number): Promise<boolean> {
-  const rows = await run(CANCEL, [id]).catch((error: unknown) => {
+async function sendCancellation({ exec }: Session, id: number): Promise<boolean> {
+  const rows = await exec(CANCEL, [id]).catch((error: unknown) => {
     if (sqlStateOf(error) !== PERMISSION_DENIED) throw error;
-    return run(CANCEL_WITHOUT_STANDBY, [id]).catch(noRowsIfDenied);
+    return exec(CANCEL_WITHOUT_STANDBY, [id]).catch(noRowsIfDenied);
   });
   return rows.length > 0;
 }

@@ -118,13 +118,13 @@ export function sharedOn<T>(pool: PostgresPool, key: string, create: () => T): T
 /** What the stores on one pool have done with its clients. */
 interface Checkouts {
   /** The number of clients that calls hold now. The listen connection is not counted. */
-  inCalls: number;
+  inSessions: number;
   /** When a client was last discarded. */
   discardedAt: number;
 }
 
 export const checkoutsOn = (pool: PostgresPool): Checkouts =>
-  sharedOn(pool, "checkouts.1", () => ({ inCalls: 0, discardedAt: -Infinity }));
+  sharedOn(pool, "checkouts.2", () => ({ inSessions: 0, discardedAt: -Infinity }));
 
 /** The clients of a pool that anybody has checked out, as its events report them. */
 interface Holders {
@@ -171,8 +171,8 @@ export function fullPoolError(
   const { clients, unknown } = holdersOn(pool);
   const hasAttempts = slotsInUse(pool) > clients.size + unknown;
   if (hasAttempts) return connectionTimeoutMillis ? undefined : silentAttempts(waitMs);
-  const { inCalls, discardedAt } = checkoutsOn(pool);
-  if (inCalls > 0 || discardedAt >= since) return undefined;
+  const { inSessions, discardedAt } = checkoutsOn(pool);
+  if (inSessions > 0 || discardedAt >= since) return undefined;
   return poolExhausted(waitMs, unknown > 0 && !connectionTimeoutMillis);
 }
 

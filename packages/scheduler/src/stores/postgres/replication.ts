@@ -4,7 +4,7 @@
 
 import { randomInt } from "node:crypto";
 import { StoreError } from "../../errors/errors.ts";
-import type { Run } from "../database.ts";
+import type { Exec } from "../database.ts";
 import { noRowsIfDenied, unconfirmedCommit, WAITS_SINCE } from "./errors.ts";
 import { IS_OWN_LOCK } from "./migrations/table-lock.ts";
 import type { PostgresClient } from "./pool.ts";
@@ -41,8 +41,8 @@ export async function withConfirmedCommit<T>(
 
 /** The part of `Session` that the standby checks use. */
 interface Sender {
-  readonly runBare: Run;
-  transact(work: (run: Run) => Promise<void>): Promise<void>;
+  readonly execBare: Exec;
+  transact(body: (exec: Exec) => Promise<void>): Promise<void>;
 }
 
 const HAS_STANDBY = "select current_setting('synchronous_standby_names') <> '' as has_standby";
@@ -51,12 +51,12 @@ const HAS_STANDBY = "select current_setting('synchronous_standby_names') <> '' a
  * Resolves once the synchronous standbys have every commit that is visible now. Only a transaction
  * that writes waits for them, so this inserts a row and deletes it again.
  */
-export async function awaitStandby({ runBare, transact }: Sender, prefix: string): Promise<void> {
-  if (!(await runBare(HAS_STANDBY, []))[0]?.has_standby) return;
+export async function awaitStandby({ execBare, transact }: Sender, prefix: string): Promise<void> {
+  if (!(await execBare(HAS_STANDBY, []))[0]?.has_standby) return;
   const hash = randomInt(2 ** 47, 2 ** 48);
-  await transact(async (run) => {
-    await run(`insert into ${prefix}.key_locks (hash) values ($1)`, [hash]);
-    await run(`delete from ${prefix}.key_locks where hash = $1`, [hash]);
+  await transact(async (exec) => {
+    await exec(`insert into ${prefix}.key_locks (hash) values ($1)`, [hash]);
+    await exec(`delete from ${prefix}.key_locks where hash = $1`, [hash]);
   });
 }
 
@@ -75,8 +75,8 @@ const STALLED_COMMIT = `select exists (select from pg_stat_activity a
  * a commit outlives the call's timeout, so each further write would use up one more of the server's
  * connections.
  */
-export async function checkStandby({ runBare }: Sender, stalledMs: number): Promise<void> {
-  const [row] = await runBare(STALLED_COMMIT, [stalledMs]).catch(noRowsIfDenied);
+export async function checkStandby({ execBare }: Sender, stalledMs: number): Promise<void> {
+  const [row] = await execBare(STALLED_COMMIT, [stalledMs]).catch(noRowsIfDenied);
   if (!row?.is_stalled) return;
   const reason = "PostgreSQL cannot commit: an earlier call still waits for a synchronous standby";
   throw new StoreError("unreachable", reason, "check the standbys in pg_stat_replication");

@@ -2,8 +2,8 @@
 // failure, so a server on which the migration works is never refused.
 
 import { isStoreError, StoreError } from "../../errors/errors.ts";
-import type { Calls } from "./calls.ts";
 import { ignore } from "./pool.ts";
+import type { PooledSessions } from "./pooled-sessions.ts";
 import { withTimeout } from "./waiting.ts";
 
 const OLDEST_MAJOR = 13;
@@ -22,10 +22,15 @@ const LOOKALIKES: readonly (readonly [version: RegExp, name: string])[] = [
 ];
 
 /** The error of a failed migration, with the server's name if that is an unsupported one. */
-export async function explainUnsupported(calls: Calls, error: unknown): Promise<unknown> {
+export async function explainUnsupported(
+  sessions: PooledSessions,
+  error: unknown,
+): Promise<unknown> {
   if (!isStoreError(error) || error.code !== "failed") return error;
-  // Use `runBare`, because a PostgreSQL-compatible server may reject our transaction settings.
-  const reading = calls.withSession(({ runBare }) => runBare("select version() as version", []));
+  // Use `execBare`, because a PostgreSQL-compatible server may reject our transaction settings.
+  const reading = sessions.withSession(({ execBare }) =>
+    execBare("select version() as version", []),
+  );
   const [row] = await withTimeout(reading, VERSION_MS, ignore).catch(() => []);
   const server = unsupportedServer(String(row?.version));
   if (server === undefined) return error;

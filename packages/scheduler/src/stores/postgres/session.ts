@@ -1,5 +1,5 @@
 import { isStoreError, StoreError } from "../../errors/errors.ts";
-import type { Row, Run, Statement } from "../database.ts";
+import type { Exec, Row, Statement } from "../database.ts";
 import { isEncodingError, unstorableArgument } from "../encoding-errors.ts";
 import { INDEX_ORDER } from "../sql/builder.ts";
 import { PINNED_PLAN } from "../sql/postgres-dialect.ts";
@@ -16,12 +16,12 @@ import { withTimeout } from "./waiting.ts";
 /** Transactions on one client, one at a time. No setting outlives its call. */
 export interface Session {
   /** Commits one statement, in three round trips. */
-  readonly run: Run;
+  readonly exec: Exec;
   /** Commits one statement in one round trip, without a transaction block or settings. */
-  readonly runBare: Run;
+  readonly execBare: Exec;
   readonly timeouts: Timeouts;
-  /** Commits everything that `work` sends, or nothing. `work` may be called again. */
-  transact<T>(work: (run: Run) => Promise<T>): Promise<T>;
+  /** Commits everything that `body` sends, or nothing. `body` may be called again. */
+  transact<T>(body: (exec: Exec) => Promise<T>): Promise<T>;
   /**
    * Runs a command that cannot run in a transaction, such as a concurrent index build. The
    * session's timeouts are lifted if possible.
@@ -128,20 +128,20 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     await command("commit");
     return rows;
   };
-  const run: Run = (...statement) => commitOne(statement).catch(rollBack);
-  const runBare: Run = async (...statement) =>
+  const exec: Exec = (...statement) => commitOne(statement).catch(rollBack);
+  const execBare: Exec = async (...statement) =>
     send(statement).catch((error) => {
       isBroken ||= sqlStateOf(error) === READ_ONLY;
       throw error;
     });
-  const transact = async <T>(work: (run: Run) => Promise<T>): Promise<T> => {
+  const transact = async <T>(body: (exec: Exec) => Promise<T>): Promise<T> => {
     await command(begin());
-    const result = await work(async (text, values) => {
+    const result = await body(async (text, values) => {
       const plan = planOf(text);
       if (plan) await command(setLocal(plan));
       return send([text, values]);
     });
-    // PostgreSQL answers a commit with ROLLBACK if `work` has swallowed a statement's error.
+    // PostgreSQL answers a commit with ROLLBACK if `body` has swallowed a statement's error.
     if ((await command("commit")).command === "ROLLBACK") {
       const help = "look for the failed statement in the server's log";
       throw new StoreError("failed", "PostgreSQL rolled back the transaction", help);
@@ -160,10 +160,10 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     isBroken = false;
   };
   return {
-    run,
-    runBare,
+    exec,
+    execBare,
     timeouts,
-    transact: (work) => transact(work).catch(rollBack),
+    transact: (body) => transact(body).catch(rollBack),
     runOutsideTransaction,
     isBroken: () => isBroken,
   };

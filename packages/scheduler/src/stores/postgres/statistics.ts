@@ -1,5 +1,5 @@
 import { performance } from "node:perf_hooks";
-import type { Run } from "../database.ts";
+import type { Exec } from "../database.ts";
 
 /** Keeps the planner's statistics in step with tables that grow faster than autovacuum notices. */
 export interface Statistics {
@@ -33,7 +33,7 @@ const MAX_RETRIES = 12;
  * Runs `analyze` as rows are inserted, each time after twice as many rows as before. Otherwise a
  * plan that was cached for an empty table would keep scanning the whole table.
  */
-export function statistics(run: Run, schema: string): Statistics {
+export function statistics(exec: Exec, schema: string): Statistics {
   let grown = 0;
   let threshold = FIRST_GROWTH;
   let lastAt = 0;
@@ -44,10 +44,10 @@ export function statistics(run: Run, schema: string): Statistics {
 
   const analyze = async (tables: readonly string[], own: number, tries = 0): Promise<void> => {
     if (own !== round) return;
-    const [isHollow = {}] = await run(findHollow(schema, tables), []);
+    const [isHollow = {}] = await exec(findHollow(schema, tables), []);
     const ready = tables.filter((table) => !isHollow[table]);
     const targets = ready.map((table) => `${schema}.${table} (${COLUMNS[table]})`);
-    if (ready.length > 0) await run(`analyze (skip_locked) ${targets.join(", ")}`, []);
+    if (ready.length > 0) await exec(`analyze (skip_locked) ${targets.join(", ")}`, []);
     if (ready.length === tables.length || tries === MAX_RETRIES) return;
     await new Promise((resolve) => setTimeout(resolve, RETRY_MS * 1.5 ** tries).unref());
     const left = tables.filter((table) => isHollow[table]);

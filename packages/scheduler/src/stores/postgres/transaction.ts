@@ -9,21 +9,21 @@
 
 import { randomInt } from "node:crypto";
 import { typeError } from "../../errors/errors.ts";
-import { type Row, type Run, type Statement, transactionEnded } from "../database.ts";
+import { type Exec, type Row, type Statement, transactionEnded } from "../database.ts";
 import { isRows, storable } from "../sql/builder.ts";
 import { GUARD, MAIN_QUERY } from "../sql/postgres-dialect.ts";
 import { type Connection, connectionOf } from "./libraries.ts";
 
 /** Sends the statements of one store call in the caller's transaction. */
-export interface CallerRun extends Run {
-  readonly call: Call;
+export interface CallerExec extends Exec {
+  readonly guard: Guard;
 }
 
-interface Call {
+interface Guard {
   readonly connection: Connection;
   /**
    * The name of a transaction-local setting, and the random value (mark) that this call stores in
-   * it to recognize its transaction. Absent for a connection that did not come from `guardCall`.
+   * it to recognize its transaction. Absent for a connection that did not come from `guardTransaction`.
    */
   readonly mark?: readonly [setting: string, mark: string];
   /**
@@ -51,47 +51,47 @@ const hasMark: Condition = (setting, mark) =>
 
 const NO_ROWS: Statement = ["select where false", []];
 
-const calls = /* @__PURE__ */ new WeakMap<object, Call>();
+const guards = /* @__PURE__ */ new WeakMap<object, Guard>();
 
 /**
- * Runs `work` at once, with a handle for `transaction` whose statements take effect only in the
+ * Runs `body` at once, with a handle for `transaction` whose statements take effect only in the
  * transaction that is open now, and never in a later one on the same connection.
  */
-export async function guardCall<T>(
+export async function guardTransaction<T>(
   transaction: unknown,
-  work: (transaction: unknown) => Promise<T>,
+  body: (transaction: unknown) => Promise<T>,
 ): Promise<T> {
   let connection: Connection;
   try {
     connection = connectionOf(transaction);
   } catch {
     // Pass an unknown object on, so that the call checks its other arguments before it rejects it.
-    return work(transaction);
+    return body(transaction);
   }
   const random = randomInt(2 ** 47, 2 ** 48);
   const mark = [`mesh.calls_${random % SETTINGS}`, random.toString(36)] as const;
-  const call: Call = { connection, mark };
+  const guard: Guard = { connection, mark };
   const guarded = {};
-  calls.set(guarded, call);
-  const result = work(guarded);
+  guards.set(guarded, guard);
+  const result = body(guarded);
   // Await the marking statement too, so that a call which fails early leaves no statement running.
-  await Promise.allSettled([isInTransaction(call), result]);
+  await Promise.allSettled([isInTransaction(guard), result]);
   return result;
 }
 
-/** Returns a `Run` for a caller's transaction. */
-export function within(transaction: unknown): CallerRun {
-  const call = calls.get(transaction as object) ?? { connection: connectionOf(transaction) };
-  const run: Run = (text, values) => runGuarded(call, [text, values.map(asParameter)]);
-  return Object.assign(run, { call });
+/** Returns a `Exec` for a caller's transaction. */
+export function within(transaction: unknown): CallerExec {
+  const guard = guards.get(transaction as object) ?? { connection: connectionOf(transaction) };
+  const exec: Exec = (text, values) => execGuarded(guard, [text, values.map(asParameter)]);
+  return Object.assign(exec, { guard });
 }
 
-export const isCallerRun = (run: Run): run is CallerRun => "call" in run;
+export const isCallerExec = (exec: Exec): exec is CallerExec => "guard" in exec;
 
 /** Rejects for a connection in autocommit mode, which cannot hold a row lock. */
-export async function checkOpen(run: Run): Promise<void> {
-  const isMarked = isCallerRun(run) && run.call.mark !== undefined;
-  if (await (isMarked ? isInTransaction(run.call) : keepsXid(run))) return;
+export async function checkOpen(exec: Exec): Promise<void> {
+  const isMarked = isCallerExec(exec) && exec.guard.mark !== undefined;
+  if (await (isMarked ? isInTransaction(exec.guard) : keepsXid(exec))) return;
   throw notOpen();
 }
 
@@ -100,39 +100,39 @@ function notOpen(): Error {
   return typeError("invalidTransaction", `transaction is not an open transaction: ${help}`);
 }
 
-async function keepsXid(run: Run): Promise<boolean> {
+async function keepsXid(exec: Exec): Promise<boolean> {
   const text = "select pg_current_xact_id() as xid";
-  const [first] = await run(text, []);
-  const [second] = await run(text, []);
+  const [first] = await exec(text, []);
+  const [second] = await exec(text, []);
   return first?.xid === second?.xid;
 }
 
-async function runGuarded(call: Call, statement: Statement): Promise<readonly Row[]> {
-  const { connection, mark } = call;
+async function execGuarded(guard: Guard, statement: Statement): Promise<readonly Row[]> {
+  const { connection, mark } = guard;
   const [text] = statement;
   const canBeGuarded = text.includes(GUARD) || IS_QUERY.test(text);
-  if (mark && call.isInTransaction === undefined && connection.state === "open" && canBeGuarded) {
+  if (mark && guard.isInTransaction === undefined && connection.state === "open" && canBeGuarded) {
     // The transaction is known to be open, so the first statement sets the mark itself. The usual
     // enqueue then takes one round trip.
-    call.isInTransaction = Promise.resolve(true);
-    return send(call, statement, setsMark);
+    guard.isInTransaction = Promise.resolve(true);
+    return send(guard, statement, setsMark);
   }
-  if (mark && !(await isInTransaction(call))) throw notOpen();
-  const guard = mark && hasMark;
-  if (canBeGuarded) return send(call, statement, guard);
+  if (mark && !(await isInTransaction(guard))) throw notOpen();
+  const check = mark && hasMark;
+  if (canBeGuarded) return send(guard, statement, check);
   // A migration or repair cannot contain the guard, so check the mark in a statement before it.
   // Such a statement is harmless even if it then runs in another transaction.
-  if (guard) await send(call, NO_ROWS, guard);
-  return IS_RETURNING.test(text) ? send(call, statement) : connection.query(...statement);
+  if (check) await send(guard, NO_ROWS, check);
+  return IS_RETURNING.test(text) ? send(guard, statement) : connection.query(...statement);
 }
 
 /** Marks the caller's transaction, once per call. Resolves to false if no transaction is open. */
-function isInTransaction(call: Call): Promise<boolean> {
-  call.isInTransaction ??=
-    call.connection.state === "unknown"
-      ? probe(call)
-      : send(call, NO_ROWS, setsMark).then(() => true);
-  return call.isInTransaction;
+function isInTransaction(guard: Guard): Promise<boolean> {
+  guard.isInTransaction ??=
+    guard.connection.state === "unknown"
+      ? probe(guard)
+      : send(guard, NO_ROWS, setsMark).then(() => true);
+  return guard.isInTransaction;
 }
 
 /**
@@ -140,18 +140,18 @@ function isInTransaction(call: Call): Promise<boolean> {
  * statement without parameters as one message (the simple protocol), its statement and transaction
  * timestamps are equal outside a transaction.
  */
-async function probe(call: Call): Promise<boolean> {
-  const [setting, mark] = call.mark ?? [];
+async function probe(guard: Guard): Promise<boolean> {
+  const [setting, mark] = guard.mark ?? [];
   const text = `select pg_current_xact_id() as xid,
       statement_timestamp() <> transaction_timestamp() as began_earlier,
       not exists (select from pg_cursors where name = '') as is_one_message
     where ${setsMark(`'${setting}'`, `'${mark}'`)}`;
-  const [first = {}] = await send(call, [text, []]);
+  const [first = {}] = await send(guard, [text, []]);
   if (first.is_one_message) return first.began_earlier === true;
   // With the extended protocol, the timestamps prove nothing. So ask whether the first statement
   // has already committed, which means autocommit.
   const status = "select pg_xact_status($1::text::xid8) as status";
-  return (await send(call, [status, [first.xid]]))[0]?.status !== "committed";
+  return (await send(guard, [status, [first.xid]]))[0]?.status !== "committed";
 }
 
 /**
@@ -160,7 +160,7 @@ async function probe(call: Call): Promise<boolean> {
  * and decode `bigint` in different ways.
  */
 async function send(
-  call: Call,
+  guard: Guard,
   [text, values]: Statement,
   condition?: Condition,
 ): Promise<readonly Row[]> {
@@ -168,12 +168,12 @@ async function send(
   // Put the condition into the statement's own `where` too, because PostgreSQL runs a write in
   // `with` even if its result is not used.
   const guarded = condition === hasMark ? text.replaceAll(GUARD, () => `and ${holds}`) : text;
-  const [row] = await call.connection.query(
+  const [row] = await guard.connection.query(
     `${asWithClause(guarded)}
     select case when ${holds} then json_build_array(
       (select json_agg(mesh_row) from mesh_row), pg_current_xact_id_if_assigned())::text
       else '' end as mesh_result`,
-    condition ? [...values, ...(call.mark ?? [])] : values,
+    condition ? [...values, ...(guard.mark ?? [])] : values,
   );
   const [result] = Object.values(row ?? {});
   if (typeof result !== "string") {
@@ -181,7 +181,7 @@ async function send(
   }
   if (result === "") throw transactionEnded();
   const [rows, xid] = JSON.parse(result) as [readonly Row[] | null, string | null];
-  call.xid = xid ?? call.xid;
+  guard.xid = xid ?? guard.xid;
   return rows ?? [];
 }
 

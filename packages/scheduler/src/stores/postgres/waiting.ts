@@ -36,9 +36,9 @@ export function withTimeout<T>(
   });
 }
 
-/** Runs `work` in a free slot, or rejects with the result of `onTimeout` without running it. */
+/** Runs `body` in a free slot, or rejects with the result of `onTimeout` without running it. */
 export type Limiter = <T>(
-  work: () => Promise<T>,
+  body: () => Promise<T>,
   waitMs: number,
   onTimeout: () => unknown,
 ) => Promise<T>;
@@ -47,7 +47,7 @@ export type Limiter = <T>(
 export function limiter(slots: number): Limiter {
   const waiting = new Set<() => void>();
   let free = slots;
-  return async (work, waitMs, onTimeout) => {
+  return async (body, waitMs, onTimeout) => {
     if (free > 0) free -= 1;
     else {
       let admit: () => void;
@@ -61,7 +61,7 @@ export function limiter(slots: number): Limiter {
       });
     }
     try {
-      return await work();
+      return await body();
     } finally {
       const [next] = waiting;
       if (next === undefined) free += 1;

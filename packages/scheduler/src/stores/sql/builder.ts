@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
 import type { KeptJobs } from "../../model/records.ts";
-import type { Columns, Dialect, Row, Rows, Run, Statement } from "../database.ts";
+import type { Columns, Dialect, Exec, Row, Rows, Statement } from "../database.ts";
 
 // The column lists and fragments of the shared SQL.
 
@@ -98,8 +98,8 @@ export const insert = ({ rows }: Dialect, into: string, columns: Columns, joined
    select ${values(columns, "i")} from ${rows(columns)} i${joined} where true`;
 
 /** Runs a statement whose columns are named after the fields of `T`. */
-export const select = <T>(run: Run, ...statement: Statement): Promise<readonly T[]> =>
-  run(...statement) as Promise<readonly T[]>;
+export const select = <T>(exec: Exec, ...statement: Statement): Promise<readonly T[]> =>
+  exec(...statement) as Promise<readonly T[]>;
 
 /** Converts a row to a record. Null columns are omitted. */
 export function recordOf<T>(columns: Columns, row: Row, prefix = ""): T {

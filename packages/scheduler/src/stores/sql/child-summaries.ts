@@ -19,10 +19,10 @@ const ERRORS_PER_PAGE = 250;
  * columns can be large, so SQL extracts only the fields that are needed.
  */
 export function sqlChildSummaries(database: SqlDatabase): WaitStore["children"] {
-  const { run } = database;
+  const { exec } = database;
   const sql = summaryStatements(database);
   const withErrors = async ({ namespace }: JobKey, children: readonly ChildSummary[]) => {
-    const found = await run(sql.errors, [keyRows(children.map(({ id }) => ({ namespace, id })))]);
+    const found = await exec(sql.errors, [keyRows(children.map(({ id }) => ({ namespace, id })))]);
     const byId = new Map(found.map((row) => [row.id, row]));
     return children.flatMap((child) => {
       const row = byId.get(child.id);
@@ -30,7 +30,7 @@ export function sqlChildSummaries(database: SqlDatabase): WaitStore["children"] 
     });
   };
   return async (parent, call, maxBytes) => {
-    const found = await run(sql.summaries, [
+    const found = await exec(sql.summaries, [
       parent.namespace,
       parent.id,
       call,

@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { NO_GROUP } from "../../model/flow-keys.ts";
-import type { Row, Rows, Run } from "../database.ts";
+import type { Exec, Row, Rows } from "../database.ts";
 import type { FlowTransaction, RateStarts, WorkPause } from "../flow.ts";
 import { select } from "./builder.ts";
 import { type ClaimStatements, GROUP } from "./claim-statements.ts";
@@ -16,7 +16,7 @@ const groupRows = (keys: readonly string[]): Rows => ({
  * last read for each queue, which stay in force if an operator deletes its row.
  */
 export function claimOperations(
-  send: Run,
+  send: Exec,
   sql: ClaimStatements,
   now: () => Instant,
   lastLimits?: Map<string, unknown>,

@@ -9,13 +9,13 @@ export const GROUP: Columns = [
   ["count", "count", "int"],
   ["expiresAt", "expires_at", "bigint"],
 ];
-/** The columns that identify a group: its queue (`work`) and its key. */
+/** The columns that identify a group: its queue and its key. */
 export const SCOPE: Columns = [
-  ["work", "work", "text"],
+  ["queue", "work", "text"],
   ["groupKey", "group_key", "text"],
 ];
 
-export const WAITING = "due_at is not null and worker is null";
+export const IS_QUEUED = "due_at is not null and worker is null";
 
 /** The `set` list that leases a Job to the worker $5, from the time $3 until $4. */
 export const LEASE = `status = 'running',
@@ -100,7 +100,7 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
   const [jobs, handlers] = [table("jobs"), table("handlers")];
   const firstOfGroup = firstOfGroupIn(dialect, queues);
   const firstUngrouped = firstUngroupedIn(dialect, queues);
-  /** SQL for a column of the waiting Job that was enqueued first in a group. */
+  /** SQL for a column of the queued Job that was enqueued first in a group. */
   const headOfGroup = (column: "id" | "due_at", queue: string, groupKey: string): string =>
     `(case when ${groupKey} = '' then (${firstUngrouped(column, queue)})
       else (${firstOfGroup(column, queue, groupKey)}) end)`;
@@ -109,7 +109,7 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
     least(
       "$1",
       (work) => `select min(due_at) from ${jobs}
-        where work = ${work} and lane = '${lane}' and ${WAITING}`,
+        where work = ${work} and lane = '${lane}' and ${IS_QUEUED}`,
     );
 
   return {
@@ -181,9 +181,9 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
       where s.expires_at > $3 and s.expires_at <= $4
       group by s.group_key`,
 
-    /** Selects the groups in $1 whose first waiting Job is not due yet at $2. */
-    stalledGroups: `select i."work" as work, i."groupKey" as "groupKey" from ${rows(SCOPE)} i
-      where ${headOfGroup("due_at", 'i."work"', 'i."groupKey"')} > $2`,
+    /** Selects the groups in $1 whose first queued Job is not due yet at $2. */
+    stalledGroups: `select i."queue" as "queue", i."groupKey" as "groupKey" from ${rows(SCOPE)} i
+      where ${headOfGroup("due_at", 'i."queue"', 'i."groupKey"')} > $2`,
 
     addStarts: `insert into ${table("rate_starts")} as s (work, group_key, expires_at, count)
       select $2, i."groupKey", i."expiresAt", i."count" from ${rows(GROUP)} i where true
@@ -203,13 +203,13 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
   };
 }
 
-/** Builds the query for a column of the waiting Job that was enqueued first in a group. */
+/** Builds the query for a column of the queued Job that was enqueued first in a group. */
 const firstOfGroupIn =
   ({ seq }: SqlDialect, { first }: QueueSql) =>
   (column: string, queue: string, groupKey: string): string =>
     `select ${column} ${first({
       queue,
-      where: `group_key = ${groupKey} and group_key <> '' and ${WAITING}`,
+      where: `group_key = ${groupKey} and group_key <> '' and ${IS_QUEUED}`,
       order: seq,
       limit: "1",
     })}`;
@@ -223,7 +223,7 @@ const firstUngroupedIn =
   (column: string, queue: string): string => {
     const firstIn = (index: string, lanes: string): string => `select * from (
       select ${column} as value, ${seq} as place
-      ${first({ queue, index, where: `${lanes} and ${WAITING}`, order: seq, limit: "1" })}) part`;
+      ${first({ queue, index, where: `${lanes} and ${IS_QUEUED}`, order: seq, limit: "1" })}) part`;
     return `select value from (${firstIn("jobs_queue", "lane = 'fifo'")}
       union all ${firstIn("jobs_ungrouped", "group_key = '' and lane <> 'fifo'")}) heads
       order by place limit 1`;
@@ -234,7 +234,7 @@ export const nextGroupIn =
   ({ table }: SqlDialect) =>
   (work: string, condition: string): string =>
     `select group_key from ${table("jobs")}
-    where work = ${work} and lane = 'sorted' and group_key ${condition} and ${WAITING}
+    where work = ${work} and lane = 'sorted' and group_key ${condition} and ${IS_QUEUED}
     order by group_key limit 1`;
 
 /**

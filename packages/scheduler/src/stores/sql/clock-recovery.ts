@@ -1,7 +1,7 @@
 // Recovers from a clock that was set back. Times that were stored as "now" or "in a minute" then
 // lie too far in the future. An affected row is recognized because its time of writing is in the
 // future too, and its wait is restarted from now. So processes need not agree on the size of the
-// clock step, and the recovery is safe to repeat.
+// clock jump, and the recovery is safe to repeat.
 
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
@@ -16,7 +16,7 @@ import { jobOf } from "./job-rows.ts";
 import { LISTED_COLUMNS, readListed } from "./large-jobs.ts";
 
 /**
- * The tolerated clock difference between machines. A smaller one does not count as a clock step.
+ * The tolerated clock difference between machines. A smaller one does not count as a clock jump.
  */
 const SKEW_MS = 1_000;
 /** Added to a shortened lease, in case it was renewed between the clock reading and the update. */
@@ -26,7 +26,7 @@ const MIN_SEARCH_INTERVAL_MS = 5_000;
 /** The search for future timestamps pauses for this many times its own duration: 1% of the time. */
 const SEARCH_SHARE = 100;
 /**
- * The minimum time between two warnings, because processes notice one clock step at different
+ * The minimum time between two warnings, because processes notice one clock jump at different
  * times.
  */
 const WARNING_INTERVAL_MS = 60_000;
@@ -46,11 +46,11 @@ export function watchedClock(read: () => Instant) {
      * How far the clock is behind its highest reading since the previous call; 0 if within the
      * skew.
      */
-    takeStepMs(): number {
+    takeJumpMs(): number {
       const at = read();
-      const stepMs = latest - at;
+      const jumpMs = latest - at;
       latest = at;
-      return stepMs > SKEW_MS ? stepMs : 0;
+      return jumpMs > SKEW_MS ? jumpMs : 0;
     },
   };
 }
@@ -62,23 +62,23 @@ export function watchedClock(read: () => Instant) {
 export function clockRecovery(
   database: SqlDatabase,
   clock: WatchedClock,
-  jobs: Pick<InternalStore, "saveJobs" | "waitingWorks">,
+  jobs: Pick<InternalStore, "saveJobs" | "queuedWorks">,
 ): Pick<InternalStore, "wakeAhead" | "onWarning"> {
-  const { run, now } = database;
+  const { exec, now } = database;
   const sql = clockStatements(database);
   const hasFutureTimestamps = futureTimestampCheck(database, sql.findAhead);
   const warnings = emitter<[StoreWarning]>();
   let warnedAt = -Infinity;
   /**
-   * The size of a backward clock step that still needs recovery, or undefined if none does. It
-   * starts at 0 to force one recovery, because a step may have preceded this process.
+   * The size of a backward clock jump that still needs recovery, or undefined if none does. It
+   * starts at 0 to force one recovery, because a jump may have preceded this process.
    */
   let pendingMs: number | undefined = 0;
 
   const rewindDelays = async (work: string, lane: string): Promise<void> => {
     let after: readonly unknown[] = [now(), "", ""];
     for (;;) {
-      const rows = await run(sql.listDelayed, [work, lane, ...after]);
+      const rows = await exec(sql.listDelayed, [work, lane, ...after]);
       const page = await readListed(database, rows);
       const writes = page.flatMap((record) => rewoundDelay(record, now(), SKEW_MS) ?? []);
       if (writes.length > 0) await jobs.saveJobs(writes);
@@ -90,25 +90,25 @@ export function clockRecovery(
 
   /**
    * Moves delays, reservations, leases and worker heartbeats back. It reads every waiting Job, so
-   * it runs only when there is evidence of a clock step.
+   * it runs only when there is evidence of a clock jump.
    */
   const rewindWaits = async (): Promise<void> => {
-    for (const { work } of await jobs.waitingWorks())
+    for (const { work } of await jobs.queuedWorks())
       for (const lane of ["fifo", "delayed"]) await rewindDelays(work, lane);
-    await run(sql.rewindReservations, [now()]);
+    await exec(sql.rewindReservations, [now()]);
     // Update the `workers` rows last: if this process dies now, their future heartbeats tell the
     // next process that recovery is still needed.
     for (const text of [sql.rewindLeases, sql.rewindListings]) {
       const at = now();
-      await run(text, [at, at + SKEW_MS]);
+      await exec(text, [at, at + SKEW_MS]);
     }
   };
 
-  const warn = (stepMs: number): void => {
+  const warn = (jumpMs: number): void => {
     if (performance.now() - warnedAt < WARNING_INTERVAL_MS) return;
     warnedAt = performance.now();
     const message =
-      `the clock was set back by about ${Math.round(stepMs / 1000)} s, so Jobs that were ` +
+      `the clock was set back by about ${Math.round(jumpMs / 1000)} s, so Jobs that were ` +
       "waiting reach their activeDeadlineSeconds later by that much\nhelp: cancel those that " +
       "must not start late, and have the time service slew the clock instead of stepping it";
     warnings.emit({ code: "clockSetBack", message });
@@ -116,20 +116,20 @@ export function clockRecovery(
 
   return {
     async wakeAhead() {
-      const observedMs = clock.takeStepMs();
+      const observedMs = clock.takeJumpMs();
       if (observedMs > 0) pendingMs = (pendingMs ?? 0) + observedMs;
       if (pendingMs === undefined && !(await hasFutureTimestamps())) return;
       const knownMs = pendingMs ?? 0;
-      const heartbeatAt = firstInstant(await run(sql.getLastHeartbeat, [])) ?? -Infinity;
+      const heartbeatAt = firstInstant(await exec(sql.getLastHeartbeat, [])) ?? -Infinity;
       const at = now();
       for (const text of [sql.rewindSchedules, sql.rewindJobs, sql.rewindPause])
-        await run(text, [at, at + SKEW_MS]);
-      const stepMs = Math.max(knownMs, heartbeatAt - at);
-      if (stepMs > SKEW_MS || (await run(sql.findDelayedAhead, [at + SKEW_MS])).length > 0)
+        await exec(text, [at, at + SKEW_MS]);
+      const jumpMs = Math.max(knownMs, heartbeatAt - at);
+      if (jumpMs > SKEW_MS || (await exec(sql.findDelayedAhead, [at + SKEW_MS])).length > 0)
         await rewindWaits();
-      if (stepMs > SKEW_MS) warn(stepMs);
+      if (jumpMs > SKEW_MS) warn(jumpMs);
       await database.notify("jobs");
-      // Keep `pendingMs` if a concurrent call has noticed another clock step meanwhile.
+      // Keep `pendingMs` if a concurrent call has noticed another clock jump meanwhile.
       if (pendingMs === knownMs) pendingMs = undefined;
     },
     onWarning(listener) {
@@ -142,7 +142,7 @@ export function clockRecovery(
 /**
  * Returns a check for stored timestamps that lie in the future, throttled to one query every few
  * seconds. The check must repeat, because another process can still store a time from before a
- * clock step after this process has recovered.
+ * clock jump after this process has recovered.
  */
 function futureTimestampCheck(database: SqlDatabase, findAhead: string): () => Promise<boolean> {
   let notBefore = -Infinity;
@@ -150,7 +150,7 @@ function futureTimestampCheck(database: SqlDatabase, findAhead: string): () => P
     const began = performance.now();
     if (began < notBefore) return false;
     notBefore = began + MIN_SEARCH_INTERVAL_MS;
-    const rows = await database.run(findAhead, [database.now() + SKEW_MS]);
+    const rows = await database.exec(findAhead, [database.now() + SKEW_MS]);
     const waitMs = Math.min(
       (performance.now() - began) * SEARCH_SHARE,
       12 * MIN_SEARCH_INTERVAL_MS,

@@ -3,7 +3,7 @@
 
 import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord, KeptJobs } from "../../model/records.ts";
-import type { Columns, Database, Dialect, Row, Run } from "../database.ts";
+import type { Columns, Database, Dialect, Exec, Row } from "../database.ts";
 import type { Exchange } from "../exchange.ts";
 import type { JobDataStore, NewEdge } from "../job-data.ts";
 import type { JobScan } from "../listing.ts";
@@ -142,12 +142,12 @@ export interface Listing {
    */
   statusPredicate(status: JobScan["status"]): string;
   /** True if a check that is cheaper than the scan proves that the scan would find no Job. */
-  isKnownEmpty?(run: Run, query: JobScan): Promise<boolean>;
+  isKnownEmpty?(exec: Exec, query: JobScan): Promise<boolean>;
   /**
    * A subquery that is cheaper to scan than the jobs table, or undefined. It may read `query.works`
    * from $1.
    */
-  findSource?(run: Run, query: JobScan): Promise<string | undefined>;
+  findSource?(exec: Exec, query: JobScan): Promise<string | undefined>;
 }
 
 /**
@@ -192,7 +192,7 @@ export interface JobDriver {
    * Rejects for a connection in autocommit mode, where a row lock ends with its statement. Absent
    * if the database has no row locks.
    */
-  checkHoldsLocks?(run: Run): Promise<void>;
+  checkHoldsLocks?(exec: Exec): Promise<void>;
   /** Runs a statement in a caller's transaction without an await. Synchronous drivers only. */
   sendWithin?(transaction: unknown, text: string, values: readonly unknown[]): readonly Row[];
   /**
@@ -202,7 +202,7 @@ export interface JobDriver {
   freeIdsWithin?(transaction: unknown, keys: readonly JobKey[], kept: KeptJobs): void;
   /** Inserts Jobs and, if all of them are new, their dependency edges, in one statement. */
   insertWithEdges?(
-    run: Run,
+    exec: Exec,
     jobs: readonly JobRecord[],
     edges: readonly NewEdge[],
   ): Promise<readonly Row[]>;
@@ -210,9 +210,9 @@ export interface JobDriver {
    * Tries to take the claim lock of a handler until commit, and returns false if another
    * transaction has it. Absent if only one transaction runs at a time.
    */
-  tryLock?(run: Run, work: string): Promise<boolean>;
+  tryLock?(exec: Exec, work: string): Promise<boolean>;
   /** Waits for the locks of `tryLock`, and holds them until commit. */
-  lock?(run: Run, works: readonly string[]): Promise<unknown>;
+  lock?(exec: Exec, works: readonly string[]): Promise<unknown>;
   /** Replaces the statement `insert` outside a transaction. See `Database.forEnqueue`. */
   insert?(jobs: readonly JobRecord[], isOneCall: boolean): Promise<readonly Row[]>;
   /** A faster insert for Jobs whose ids cannot exist yet. Undefined if it does not apply. */

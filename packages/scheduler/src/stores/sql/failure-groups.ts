@@ -16,12 +16,12 @@ const CURSOR: Columns = [
 export function failureGroupMethods(
   database: SqlDatabase,
 ): Pick<InternalStore, "failureGroups" | "failuresOfGroups"> {
-  const { run } = database;
+  const { exec } = database;
   const sql = failureGroupStatements(database);
   return {
-    failureGroups: (since, limit) => select<IndexedFailureGroup>(run, sql.groups, [since, limit]),
+    failureGroups: (since, limit) => select<IndexedFailureGroup>(exec, sql.groups, [since, limit]),
     failuresOfGroups: async (items, since, limit) =>
-      (await run(sql.failures, [{ columns: CURSOR, items }, since, limit])).map(jobOf),
+      (await exec(sql.failures, [{ columns: CURSOR, items }, since, limit])).map(jobOf),
   };
 }
 

@@ -103,7 +103,7 @@ export function flowStatements(dialect: SqlDialect) {
     replace: `update ${jobs}
       set version = i."version",
         spec = i."spec",
-        run = i."run",
+        run = i."facts",
         due_at = i."dueAt",
         wake_at = i."wakeAt",
         history = i."history",
@@ -167,7 +167,7 @@ export function flowStatements(dialect: SqlDialect) {
       where work in ${inQueueOf("cast($1 as text)")} and group_key = $2`,
 
     /** Lists the pauses of queues and groups that are active at the time $1. */
-    allPauses: `select work, group_key as "groupKey", until_at as until, reason
+    allPauses: `select work as "queue", group_key as "groupKey", until_at as until, reason
       from ${table("work_pauses")}
       where until_at > $1
       order by work, group_key`,
@@ -176,7 +176,7 @@ export function flowStatements(dialect: SqlDialect) {
      * Sums, for each group of the queues in $1, the starts that still count against a rate limit at
      * the time $2.
      */
-    allStarts: `select s.work, s.group_key as "groupKey", sum(s.count) as count,
+    allStarts: `select s.work as "queue", s.group_key as "groupKey", sum(s.count) as count,
         min(s.expires_at) as "expiresAt"
       from ${rows(WORK)} i
       join ${table("rate_starts")} s on s.work = i."work"

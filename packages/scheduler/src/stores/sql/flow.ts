@@ -1,7 +1,7 @@
 import { carryQueueStarts } from "@mesh/concurrency/internal";
 import { factsOf } from "../../model/job-state.ts";
 import { type JobKey, type JobRecord, type KeptJobs, keyText } from "../../model/records.ts";
-import { type Columns, ignoreEnded, type Row, type Rows, type Run } from "../database.ts";
+import { type Columns, type Exec, ignoreEnded, type Row, type Rows } from "../database.ts";
 import type {
   FlowStore,
   FlowTransaction,
@@ -39,23 +39,23 @@ const handlerOf = (row: Row): HandlerRecord =>
 
 /** Flow control on a SQL database. */
 export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
-  const { run, now } = database;
+  const { exec, now } = database;
   const sql = flowStatements(database);
   const ofJobs = jobStatements(database);
   const ofClaims = claimStatements(database);
-  const lockHandlers = async (send: Run): Promise<readonly HandlerRecord[]> => {
+  const lockHandlers = async (send: Exec): Promise<readonly HandlerRecord[]> => {
     await driver.lock?.(send, [HANDLERS_LOCK]);
     return (await send(sql.handlers, [])).map(handlerOf);
   };
   const saveRecords = recordSaver(database, driver, lockHandlers);
   return {
     ...sqlGroupLimits(database, driver, lockHandlers),
-    async transact(work, transaction, insert) {
+    async transact(body, transaction, insert) {
       /** The handlers for which this transaction has queued a Job. Their workers are notified. */
       const works = new Set<string>();
       const kept = insert?.kept;
-      const on = (send: Run): ReturnType<typeof work> =>
-        work({
+      const on = (send: Exec): ReturnType<typeof body> =>
+        body({
           ...claimOperations(send, ofClaims.single, now, driver.lastLimits),
           ofSharedQueue: () => claimOperations(send, ofClaims.shared, now, driver.lastLimits),
           ...enqueueOperations(send, { database, driver, sql, ofJobs, works, transaction, kept }),
@@ -68,54 +68,54 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
       return result;
     },
     async findByKey(keys) {
-      return (await run(sql.findByKey, [{ columns: UNIQUE_KEY, items: keys }])).map(jobOf);
+      return (await exec(sql.findByKey, [{ columns: UNIQUE_KEY, items: keys }])).map(jobOf);
     },
     async handlers(transaction) {
-      const send = transaction === undefined ? run : database.within(transaction);
+      const send = transaction === undefined ? exec : database.within(transaction);
       return (await send(sql.handlers, [])).map(handlerOf);
     },
     handlersSync: (transaction) =>
       driver.sendWithin?.(transaction, sql.handlers, []).map(handlerOf),
     saveHandlers: (records) => saveRecords(keepingOverrides(records)),
     saveOverride: (queue, patch) => saveRecords(withOverride(queue, patch)),
-    async setPause({ work, groupKey }, pause) {
-      if (pause === undefined) await run(sql.resume, [work, groupKey]);
-      else await run(sql.pause, [work, groupKey, pause.until, pause.reason ?? null]);
-      await database.notify("jobs", undefined, [work]);
+    async setPause({ queue, groupKey }, pause) {
+      if (pause === undefined) await exec(sql.resume, [queue, groupKey]);
+      else await exec(sql.pause, [queue, groupKey, pause.until, pause.reason ?? null]);
+      await database.notify("jobs", undefined, [queue]);
     },
     // Each statement compares and writes under the row's lock, so no call can shorten a pause.
     async extendPause(scope, { until, reason }) {
-      const { work, groupKey } = scope;
-      const values = [work, groupKey, until, reason ?? null];
+      const { queue, groupKey } = scope;
+      const values = [queue, groupKey, until, reason ?? null];
       const replace = async (endsBy: number): Promise<boolean> =>
-        (await run(sql.extendPause, [...values, endsBy])).length > 0;
+        (await exec(sql.extendPause, [...values, endsBy])).length > 0;
       const hasBegun = await replace(Math.min(now(), until));
       if (!hasBegun) await replace(until - 1);
-      await database.notify("jobs", undefined, [work, pauseNotice(scope)]);
+      await database.notify("jobs", undefined, [queue, pauseNotice(scope)]);
       return hasBegun;
     },
     pauses: async () =>
-      (await run(sql.allPauses, [now()])).map(
+      (await exec(sql.allPauses, [now()])).map(
         (row) => ({ ...row, reason: row.reason ?? undefined }) as Scope & WorkPause,
       ),
     async starts(queues) {
       if (queues.length === 0) return [];
       const items = queues.map((work) => ({ work }));
-      return select<Scope & RateStarts>(run, sql.allStarts, [{ columns: WORK, items }, now()]);
+      return select<Scope & RateStarts>(exec, sql.allStarts, [{ columns: WORK, items }, now()]);
     },
     async stalledGroups(items, isShared) {
       if (items.length === 0) return [];
       const text = ofClaims[isShared ? "shared" : "single"].stalledGroups;
-      return select<Scope>(run, text, [{ columns: SCOPE, items }, now()]);
+      return select<Scope>(exec, text, [{ columns: SCOPE, items }, now()]);
     },
-    leases: () => select<LeasedJob>(run, sql.leases, []),
+    leases: () => select<LeasedJob>(exec, sql.leases, []),
     workers: async () =>
-      (await run(sql.workers, [now()])).map(
+      (await exec(sql.workers, [now()])).map(
         (row) => ({ ...row, works: JSON.parse(row.works as string) }) as WorkerRecord,
       ),
     async saveWorker({ id, host, pid, works, concurrency, startedAt, seenAt, expiresAt }) {
       const handlers = JSON.stringify(works);
-      await run(sql.saveWorker, [
+      await exec(sql.saveWorker, [
         id,
         host,
         pid,
@@ -127,11 +127,11 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
       ]);
       // A stopping worker stores an expired row. Await the notification of that, because the
       // process may exit next.
-      if (expiresAt <= seenAt) await database.sendAll(run, [], ["changes"]);
+      if (expiresAt <= seenAt) await database.sendAll(exec, [], ["changes"]);
     },
     prune: () =>
       database.sendAll(
-        run,
+        exec,
         sql.prune.map((text) => [text, [now()]]),
         [],
       ),
@@ -151,7 +151,7 @@ interface EnqueueContext {
 /**
  * The operations of a `FlowTransaction` that an enqueue uses to store Jobs and check their keys.
  */
-function enqueueOperations(send: Run, context: EnqueueContext) {
+function enqueueOperations(send: Exec, context: EnqueueContext) {
   const { database, driver, sql, ofJobs, works, transaction, kept } = context;
   const { outcomeHold } = database;
   const noteWritten = (jobs: readonly JobRecord[], rows: readonly Row[]): readonly JobKey[] => {
@@ -264,7 +264,7 @@ const edgeRows = (items: readonly NewEdge[]): readonly Rows[] => [{ columns: NEW
  */
 const HANDLERS_LOCK = "\nhandlers";
 
-const START: Columns = [...WORK, ...GROUP];
+const START: Columns = [["queue", "work", "text"], ...GROUP];
 
 /**
  * Returns a function that stores handler records. If a rate limit changes, the same transaction
@@ -274,7 +274,7 @@ const START: Columns = [...WORK, ...GROUP];
 function recordSaver(
   database: SqlDatabase,
   driver: JobDriver,
-  lockHandlers: (send: Run) => Promise<readonly HandlerRecord[]>,
+  lockHandlers: (send: Exec) => Promise<readonly HandlerRecord[]>,
 ): (change: RecordChange) => Promise<void> {
   const { table, rows, now } = database;
   const sql = {
@@ -304,12 +304,12 @@ function recordSaver(
       const works = [{ columns: WORK, items: changes }];
       const found = await select<Scope & RateStarts>(send, sql.takeStarts, works);
       if (found.length === 0) return;
-      const byWork = Map.groupBy(found, ({ work }) => work);
-      const own = Map.groupBy(await findGroupLimits(database, send, found), ({ work }) => work);
+      const byWork = Map.groupBy(found, ({ queue }) => queue);
+      const own = Map.groupBy(await findGroupLimits(database, send, found), ({ queue }) => queue);
       const carried = changes.flatMap(({ work, ...rates }) => {
         const limits = new Map(own.get(work)?.map((one) => [one.groupKey, one.limits]));
         const starts = carryQueueStarts(byWork.get(work) ?? [], rates, limits, now());
-        return starts.map((start) => ({ ...start, work }));
+        return starts.map((start) => ({ ...start, queue: work }));
       });
       await send(sql.insertStarts, [{ columns: START, items: carried }]);
     });

@@ -1,6 +1,6 @@
 import type { GroupLimits } from "@mesh/concurrency";
 import { carryStarts, changeGroupLimits, groupRateChange } from "@mesh/concurrency/internal";
-import type { Row, Run } from "../database.ts";
+import type { Exec, Row } from "../database.ts";
 import type { FlowStore, GroupLimitsRecord, HandlerRecord, RateStarts, Scope } from "../flow.ts";
 import { queueLimitsOf } from "../queue-directory.ts";
 import { fields, INDEX_ORDER, select } from "./builder.ts";
@@ -16,18 +16,18 @@ type GroupLimitStore = Pick<FlowStore, "saveGroupLimits" | "groupLimits" | "list
 export function sqlGroupLimits(
   database: SqlDatabase,
   driver: JobDriver,
-  lockHandlers: (send: Run) => Promise<readonly HandlerRecord[]>,
+  lockHandlers: (send: Exec) => Promise<readonly HandlerRecord[]>,
 ): GroupLimitStore {
-  const { run, now } = database;
+  const { exec, now } = database;
   const sql = statementsOf(database);
   return {
     async saveGroupLimits(group, changes) {
-      const { work, groupKey } = group;
-      const key = [work, groupKey];
+      const { queue, groupKey } = group;
+      const key = [queue, groupKey];
       await database.transact(async (send) => {
-        const limits = queueLimitsOf(await lockHandlers(send), work);
+        const limits = queueLimitsOf(await lockHandlers(send), queue);
         // Wait for claims in progress, which block the group and count starts by the old limits.
-        await driver.lock?.(send, [work]);
+        await driver.lock?.(send, [queue]);
         const before = (await findGroupLimits(database, send, [group]))[0]?.limits;
         const after = changeGroupLimits(before, changes);
         await (after ? send(sql.save, [...key, ...valuesOf(after)]) : send(sql.remove, key));
@@ -38,27 +38,27 @@ export function sqlGroupLimits(
           change,
           now(),
         );
-        if (items.length > 0) await send(sql.addStarts, [{ columns: GROUP, items }, work]);
+        if (items.length > 0) await send(sql.addStarts, [{ columns: GROUP, items }, queue]);
       });
       await database.notify("jobs");
       await database.notify("changes");
     },
-    groupLimits: (groups) => findGroupLimits(database, run, groups),
+    groupLimits: (groups) => findGroupLimits(database, exec, groups),
     listGroupLimits: async (queue, after, limit) =>
-      (await run(sql.list, [queue, after, limit])).map(groupRecordOf),
+      (await exec(sql.list, [queue, after, limit])).map(groupRecordOf),
   };
 }
 
 /** The records of those `groups` that have limits of their own. */
 export async function findGroupLimits(
   { table, rows }: SqlDialect,
-  send: Run,
+  send: Exec,
   groups: readonly Scope[],
 ): Promise<readonly GroupLimitsRecord[]> {
   if (groups.length === 0) return [];
   const text = `select g.* from ${rows(SCOPE)} i
-    join ${table("group_limits")} g on g.work = i."work" and g.group_key = i."groupKey"`;
-  const items = groups.map(({ work, groupKey }) => ({ work, groupKey }));
+    join ${table("group_limits")} g on g.work = i."queue" and g.group_key = i."groupKey"`;
+  const items = groups.map(({ queue, groupKey }) => ({ queue, groupKey }));
   return (await send(text, [{ columns: SCOPE, items }])).map(groupRecordOf);
 }
 
@@ -66,7 +66,7 @@ export async function findGroupLimits(
 export function groupRecordOf(row: Row): GroupLimitsRecord {
   const rateLimit = { starts: Number(row.starts), perSeconds: Number(row.per_seconds) };
   return {
-    work: row.work as string,
+    queue: row.work as string,
     groupKey: row.group_key as string,
     limits: {
       ...(row.concurrency !== null && { concurrency: { perGroup: Number(row.concurrency) } }),

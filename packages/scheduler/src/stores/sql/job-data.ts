@@ -1,5 +1,5 @@
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../../model/records.ts";
-import type { Row, Run } from "../database.ts";
+import type { Exec, Row } from "../database.ts";
 import type { Edge, JobDataEntry, JobDataStore } from "../job-data.ts";
 import { HAS_NOTICES, mayAddNotice, notificationsOf } from "../notifications.ts";
 import { select } from "./builder.ts";
@@ -21,20 +21,20 @@ type ProgressRow = JobKey & Pick<JobRecord, "createdAt"> & Pick<JobDataEntry, "v
 
 /** Steps, reports and dependencies on a SQL database. */
 export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataStore {
-  const { run } = database;
+  const { exec } = database;
   const ofJobs = jobStatements(database);
   const sql = ofJobs.data;
   const byKeys = <T>(text: string, keys: readonly JobKey[]) =>
-    select<T>(run, text, [keyRows(keys)]);
-  const hasEdges = async () => (await run(sql.anyEdge, []))[0]?.namespace !== null;
+    select<T>(exec, text, [keyRows(keys)]);
+  const hasEdges = async () => (await exec(sql.anyEdge, []))[0]?.namespace !== null;
   return {
     read: ({ namespace, id, createdAt }, kind) =>
-      select<JobDataEntry>(run, sql.read, [namespace, id, createdAt, kind ?? ""]),
+      select<JobDataEntry>(exec, sql.read, [namespace, id, createdAt, kind ?? ""]),
     async progress(jobs) {
       if (jobs.length === 0) return new Map();
       const valuesOf = (field: keyof JobKey): string =>
         JSON.stringify([...new Set(jobs.map((job) => job[field]))]);
-      const rows = await select<ProgressRow>(run, sql.progress, [
+      const rows = await select<ProgressRow>(exec, sql.progress, [
         valuesOf("namespace"),
         valuesOf("id"),
       ]);
@@ -44,8 +44,9 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
     },
     values: (keys) => byKeys(sql.values, keys),
     failedChildren: (keys) => byKeys(sql.failedChildren, keys),
-    writeStep: async (job, entry) => (await run(sql.writeStep, entryValues(job, entry))).length > 0,
-    writeReport: async (job, entry) => void (await run(sql.writeReport, entryValues(job, entry))),
+    writeStep: async (job, entry) =>
+      (await exec(sql.writeStep, entryValues(job, entry))).length > 0,
+    writeReport: async (job, entry) => void (await exec(sql.writeReport, entryValues(job, entry))),
     async saveWithin(transaction, change) {
       const own = database.within(transaction);
       await driver.checkOpen(transaction);
@@ -66,9 +67,9 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
     unfinished: (keys) => byKeys(sql.unfinished, keys),
     dependencies: (jobs) => byKeys(sql.dependencies, jobs),
     dependents: async (jobs, limit) =>
-      (await hasEdges()) ? select<Edge>(run, sql.dependents, [keyRows(jobs), limit]) : [],
+      (await hasEdges()) ? select<Edge>(exec, sql.dependents, [keyRows(jobs), limit]) : [],
     async settle(limit) {
-      const [{ edge, notice } = {}] = await run(sql.findWork, []);
+      const [{ edge, notice } = {}] = await exec(sql.findWork, []);
       const hasNotices = notice !== null;
       if (edge === null)
         return hasNotices ? { settled: [], hasMore: false, hasNotices } : undefined;
@@ -79,7 +80,7 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
           text: string,
           jobs: readonly Row[],
           ...values: unknown[]
-        ): ReturnType<Run> =>
+        ): ReturnType<Exec> =>
           jobs.length === 0 ? [] : send(text, [{ columns: JOB_KEY, items: jobs }, ...values]);
         const awaited = await send(sql.newlyAwaited, [limit]);
         const marked = await on(sql.markAwaited, awaited);
@@ -105,6 +106,6 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
         return { settled, hasMore: hasMore || ended.length === limit, hasNotices };
       });
     },
-    forget: async (items) => void (await run(sql.forget, [{ columns: SPENT_EDGE, items }])),
+    forget: async (items) => void (await exec(sql.forget, [{ columns: SPENT_EDGE, items }])),
   };
 }

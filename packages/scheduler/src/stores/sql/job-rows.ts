@@ -51,7 +51,7 @@ export function jobOf(row: Row): JobRecord {
     endedAt: row.ended_at ?? undefined,
     history: row.history ?? undefined,
     scheduleUid: row.schedule_uid ?? undefined,
-    run: row.run ?? undefined,
+    facts: row.run ?? undefined,
     reservedUntil: row.reserved_until ?? undefined,
     result: row.result ?? undefined,
   } as JobRecord;
@@ -96,7 +96,7 @@ export function takenJob(
     endedAt: undefined,
     history: row.history ?? undefined,
     scheduleUid: row.schedule_uid ?? undefined,
-    run: row.run ?? undefined,
+    facts: row.run ?? undefined,
     reservedUntil: hasLease ? undefined : until,
     result: undefined,
   } as JobRecord;
@@ -165,7 +165,7 @@ export const JOB_INSERT: Columns = [
   ["work", "work", "text"],
   ["spec", "spec", "text"],
   ["scheduleUid", "schedule_uid", "text"],
-  ["run", "run", "text"],
+  ["facts", "run", "text"],
   ["lane", "lane", "text"],
   ["groupKey", "group_key", "text"],
   ["priority", "priority", "int"],
@@ -203,7 +203,7 @@ export function insertOf(job: JobRecord): Row {
   row.work = job.work;
   row.spec = job.spec;
   row.scheduleUid = job.scheduleUid;
-  row.run = job.run;
+  row.facts = job.facts;
   const parent = parentOf(job);
   row.parentId = parent?.id;
   row.parentCall = parent?.call;

@@ -47,7 +47,7 @@ export function jobStatements(dialect: SqlDialect) {
       created_at, due_at, wake_at, worker, claimed_at, ended_at, lease_expires_at, remote_state,
       lane, group_key, priority, unique_key, debounce_key, parent_id, parent_call, run_id${seq})
     select
-      i."namespace", i."id", i."version", i."work", i."status", i."spec", i."run", i."history",
+      i."namespace", i."id", i."version", i."work", i."status", i."spec", i."facts", i."history",
       i."scheduleUid", i."createdAt", i."dueAt", i."wakeAt", i."worker", i."claimedAt",
       i."endedAt", i."leaseExpiresAt", i."remoteState",
       coalesce(i."lane", 'fifo'), coalesce(i."groupKey", ''), coalesce(i."priority", 0),
@@ -78,11 +78,11 @@ export function jobStatements(dialect: SqlDialect) {
         and ${condition}
       returning ${job}.namespace, ${job}.id`;
   /**
-   * Lists the handlers that have waiting Jobs, with their earliest due time, except the handlers in
+   * Lists the handlers that have queued Jobs, with their earliest due time, except the handlers in
    * the JSON array $1. It seeks from one handler to the next, so it never reads a backlog. It does
    * not even seek into the excepted handlers, whose index range can begin with many dead rows.
    */
-  const waitingHandlers = `with recursive skipped(work) as (select value from ${handlers}),
+  const queuedHandlers = `with recursive skipped(work) as (select value from ${handlers}),
     w(work) as (
       select ''
       union all
@@ -177,7 +177,7 @@ export function jobStatements(dialect: SqlDialect) {
         where work = handler.value and lease_expires_at is not null)) as at
       from ${handlers} handler`,
 
-    waitingHandlers,
+    queuedHandlers,
 
     recordFinalResults: `update ${table("ledger")} as l
       set final_status = i."finalStatus", final_exit_code = i."finalExitCode"

@@ -1,10 +1,10 @@
 import { compare } from "../../model/collections.ts";
 import { isQueued } from "../../model/phase.ts";
-import type { JobKey, JobRecord, JobWrite, WaitingWork } from "../../model/records.ts";
+import type { JobKey, JobRecord, JobWrite, QueuedWork } from "../../model/records.ts";
 import { keyText } from "../../model/records.ts";
 import { splitWrites } from "../../model/sizes.ts";
 import { scheduleWokenBy } from "../../model/writes.ts";
-import { ignoreEnded, type Row, type Rows, type Run, type Statement } from "../database.ts";
+import { type Exec, ignoreEnded, type Row, type Rows, type Statement } from "../database.ts";
 import type { Exchange } from "../exchange.ts";
 import { statusAfterRemoval } from "../job-data.ts";
 import { oversizeOf } from "../listing.ts";
@@ -30,7 +30,7 @@ import { newestJobs } from "./manage.ts";
 /** The store's methods for Jobs that run in the scheduler's own processes. */
 export function jobMethods(database: SqlDatabase, driver: JobDriver) {
   const sql = jobStatements(database);
-  const { run, now } = database;
+  const { exec, now } = database;
   const announce = (writes: readonly JobWrite[], hasAwaited = false): void => {
     for (const topic of notificationsOf(writes)) {
       void database.notify(
@@ -83,7 +83,7 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
       const isOneCall = jobs.length === 1 || options?.isOneCall === true;
       const added = await (transaction === undefined
         ? (options?.hasNewIds && driver.insertNew?.(jobs)?.then(() => jobs)) ||
-          (driver.insert?.(jobs, isOneCall) ?? run(sql.insert, [insertRows(jobs)]))
+          (driver.insert?.(jobs, isOneCall) ?? exec(sql.insert, [insertRows(jobs)]))
         : driver.insertWithin(transaction, jobs, options));
       database.grew(added.length);
       if (transaction === undefined && added.length === 0) await database.awaitStandby?.();
@@ -93,25 +93,25 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
       return added.map(keyOf);
     },
     loadJobs: (keys, transaction) =>
-      loadJobs(transaction === undefined ? run : database.within(transaction), sql, keys),
+      loadJobs(transaction === undefined ? exec : database.within(transaction), sql, keys),
     async keepJobs(jobs, leaseMs) {
       const values = [updateRows([...jobs]), now() + leaseMs];
       return (await database.urgent(sql.renewLeases, values)).map(keyOf);
     },
     async lapsedJobs(works, limit, { ofAllHandlers = false } = {}) {
       const values = [JSON.stringify(works), now(), limit, ofAllHandlers];
-      return readListed(database, await run(sql.expiredLeases, values));
+      return readListed(database, await exec(sql.expiredLeases, values));
     },
     nextLeaseEnd: async (works) =>
-      firstInstant(await run(sql.nextLeaseEnd, [JSON.stringify(works)])),
+      firstInstant(await exec(sql.nextLeaseEnd, [JSON.stringify(works)])),
     async listJobs(filter) {
-      const rows = await run(...newestJobs(database, filter));
+      const rows = await exec(...newestJobs(database, filter));
       const isListed = ({ status }: JobRecord): boolean =>
         filter.only !== "failed" || status === "failed";
       return readListed(database, rows, { isListed, sizeOf: oversizeOf });
     },
-    waitingWorks: (except = []) =>
-      select<WaitingWork>(run, sql.waitingHandlers, [JSON.stringify(except)]),
+    queuedWorks: (except = []) =>
+      select<QueuedWork>(exec, sql.queuedHandlers, [JSON.stringify(except)]),
   } satisfies Partial<InternalStore>;
 }
 
@@ -121,11 +121,11 @@ export function insertRows(jobs: readonly JobRecord[]): Rows {
 }
 
 export async function loadJobs(
-  run: Run,
+  exec: Exec,
   sql: JobStatements,
   jobs: readonly JobKey[],
 ): Promise<readonly JobRecord[]> {
-  return (await run(sql.load, [keyRows(jobs)])).map(jobOf);
+  return (await exec(sql.load, [keyRows(jobs)])).map(jobOf);
 }
 
 /**
@@ -146,7 +146,7 @@ async function saveJobs(
   ) {
     const jobs = writes.map(({ next }) => next as JobRecord).sort(byKey);
     const completed = jobs.length === 0 ? [] : await driver.complete?.(jobs, onAwaited);
-    return completed?.map(keyOf) ?? writeJobs(database.run, sql, writes, onAwaited);
+    return completed?.map(keyOf) ?? writeJobs(database.exec, sql, writes, onAwaited);
   }
   return database.transact((own) => writeAndWake(database, own, sql, writes, onAwaited));
 }
@@ -157,18 +157,18 @@ async function saveJobs(
  */
 export async function writeAndWake(
   database: SqlDatabase,
-  run: Run,
+  exec: Exec,
   sql: JobStatements,
   writes: readonly JobWrite[],
   onAwaited: () => void,
 ): Promise<readonly JobKey[]> {
   const uids = [...new Set(writes.flatMap((write) => scheduleWokenBy(write) ?? []))];
-  if (uids.length === 0) return writeJobs(run, sql, writes, onAwaited);
+  if (uids.length === 0) return writeJobs(exec, sql, writes, onAwaited);
   const schedules = { columns: SCHEDULE_KEY, items: uids.sort().map((uid) => ({ uid })) };
-  await run(sql.lockSchedules, [schedules]);
-  const written = await writeJobs(run, sql, writes, onAwaited);
-  const woken = await run(sql.wakeSchedules, [schedules, database.now()]).catch(ignoreEnded);
-  if (woken?.length) await database.notify("schedules", run);
+  await exec(sql.lockSchedules, [schedules]);
+  const written = await writeJobs(exec, sql, writes, onAwaited);
+  const woken = await exec(sql.wakeSchedules, [schedules, database.now()]).catch(ignoreEnded);
+  if (woken?.length) await database.notify("schedules", exec);
   return written;
 }
 
@@ -177,7 +177,7 @@ export async function writeAndWake(
  * `onAwaited` if the database reports that one of them has dependents.
  */
 export async function writeJobs(
-  run: Run,
+  exec: Exec,
   sql: JobStatements,
   writes: readonly JobWrite[],
   onAwaited?: () => void,
@@ -186,15 +186,15 @@ export async function writeJobs(
   const removed = writes.flatMap(({ before, next }) =>
     next === undefined ? { ...before, history: undefined, result: undefined } : [],
   );
-  const updated = changed.length === 0 ? [] : await run(sql.update, [writeRows(changed)]);
-  const deleted = removed.length === 0 ? [] : await run(sql.remove, [updateRows(removed)]);
+  const updated = changed.length === 0 ? [] : await exec(sql.update, [writeRows(changed)]);
+  const deleted = removed.length === 0 ? [] : await exec(sql.remove, [updateRows(removed)]);
   const rows = updated.concat(deleted);
   if (rows.some(({ is_awaited }) => is_awaited)) onAwaited?.();
   const written = rows.map(keyOf);
   if (writes.some(({ next, final, followUp }) => !next || final || followUp)) {
     const known = new Set(written.map(keyText));
     const stored = writes.filter(({ before }) => known.has(keyText(before)));
-    for (const statement of relatedWrites(sql, stored)) await run(...statement);
+    for (const statement of relatedWrites(sql, stored)) await exec(...statement);
   }
   return written;
 }
@@ -214,14 +214,14 @@ export async function removeWithin(
   { database, driver, sql, transaction }: CallerContext,
   removals: readonly JobWrite[],
 ): Promise<readonly JobKey[]> {
-  const run = database.within(transaction);
+  const exec = database.within(transaction);
   const values = [updateRows(removals.map(({ before }) => before))];
-  const keys = (await run(sql.lockUnchanged, values)).map(keyOf);
+  const keys = (await exec(sql.lockUnchanged, values)).map(keyOf);
   if (keys.length === 0) return [];
   const locked = new Set(keys.map(keyText));
   const stored = removals.filter(({ before }) => locked.has(keyText(before)));
   const statements = [[sql.remove, values] as const, ...relatedWrites(sql, stored)];
-  if (driver.sendWithin === undefined) await database.sendAll(run, statements, []);
+  if (driver.sendWithin === undefined) await database.sendAll(exec, statements, []);
   else for (const statement of statements) driver.sendWithin(transaction, ...statement);
   return keys;
 }

@@ -47,7 +47,7 @@ const byKeys = ({ table, rows }: SqlDatabase): string => `${rows(JOB_KEY)} i
 export function largeSizesReader(database: SqlDatabase): InternalStore["largeSizes"] {
   const text = `select j.namespace, j.id, ${BYTES} as bytes from ${byKeys(database)}
     where ${BYTES} > ${LARGE_BYTES}`;
-  return (keys) => select<JobKey & { bytes: number }>(database.run, text, [keyRows(keys)]);
+  return (keys) => select<JobKey & { bytes: number }>(database.exec, text, [keyRows(keys)]);
 }
 
 interface ListOptions {
@@ -104,15 +104,15 @@ async function readLarge(
   isListed: ListOptions["isListed"],
 ): Promise<ReadonlyMap<Row, JobRecord | undefined>> {
   const text = `select ${JOB_COLUMNS} from ${byKeys(database)}`;
-  const found = byKeyText((await database.run(text, [keyRows(rows.map(jobOf))])).map(jobOf));
+  const found = byKeyText((await database.exec(text, [keyRows(rows.map(jobOf))])).map(jobOf));
   const complete = (listed: JobRecord): JobRecord | undefined => {
     const current = found.get(keyText(listed));
     if (current?.createdAt !== listed.createdAt) return undefined;
     if (current.version !== listed.version) return isListed?.(current) ? current : undefined;
     // Take only the contents from the new read. A lease can be renewed without a new version, and
     // the list selected the Job by the lease that it had then.
-    const { spec, run, history, result } = current;
-    return { ...listed, spec, run, history, result };
+    const { spec, facts, history, result } = current;
+    return { ...listed, spec, facts, history, result };
   };
   return new Map(rows.map((row) => [row, complete(jobOf(row))]));
 }

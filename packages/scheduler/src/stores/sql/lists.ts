@@ -24,26 +24,26 @@ const OCCURRENCE: Columns = [
 
 /** The read-only store calls for schedules and their runs. */
 export function listMethods(database: SqlDatabase) {
-  const { run } = database;
+  const { exec } = database;
   const sql = listStatements(database);
   return {
     async listSchedules(filter) {
-      const rows = await run(...listSchedules(database, filter));
+      const rows = await exec(...listSchedules(database, filter));
       return rows.map((row) => recordOf<ScheduleRecord>(SCHEDULE, row));
     },
     async dueSchedules(until, limit) {
-      const rows = await run(sql.dueSchedules, [until, limit * EXAMINED_PER_DUE, limit]);
+      const rows = await exec(sql.dueSchedules, [until, limit * EXAMINED_PER_DUE, limit]);
       return rows.map((row) => recordOf<DueSchedule>(SCHEDULE, row));
     },
     async loadSchedules(uids) {
       if (uids.length === 0) return [];
       const items = uids.map((uid) => ({ uid }));
-      const rows = await run(sql.loadSchedules, [{ columns: SCHEDULE_KEY, items }]);
+      const rows = await exec(sql.loadSchedules, [{ columns: SCHEDULE_KEY, items }]);
       return rows.map((row) => recordOf<ScheduleRecord>(SCHEDULE, row));
     },
     async listOldRuns({ scheduleUid, outcome, keep, limit }) {
       const values = [scheduleUid, Number(outcome === "succeeded"), limit, keep];
-      return readListed(database, await run(sql.listOldRuns, values));
+      return readListed(database, await exec(sql.listOldRuns, values));
     },
     async listSuccesses(occurrences) {
       if (occurrences.length === 0) return [];
@@ -53,20 +53,25 @@ export function listMethods(database: SqlDatabase) {
         ...one,
         isEarliest: earliest.get(one.scheduleUid) === one,
       }));
-      const rows = await run(sql.listSuccesses, [{ columns: OCCURRENCE, items }]);
+      const rows = await exec(sql.listSuccesses, [{ columns: OCCURRENCE, items }]);
       return rows.map((row) => recordOf<LedgerRecord>(LEDGER, row));
     },
     async listRuns(filter) {
-      return (await run(...listRuns(database, filter))).map(listedRunOf);
+      return (await exec(...listRuns(database, filter))).map(listedRunOf);
     },
-    async countRuns(scheduleUids, { from, to, stepMs }) {
+    async countRuns(scheduleUids, { from, to, bucketMs }) {
       if (scheduleUids.length === 0) return [];
       const items = scheduleUids.map((uid) => ({ uid }));
-      const rows = await run(sql.countRuns, [{ columns: SCHEDULE_KEY, items }, from, to, stepMs]);
+      const rows = await exec(sql.countRuns, [
+        { columns: SCHEDULE_KEY, items },
+        from,
+        to,
+        bucketMs,
+      ]);
       return rows.map(runCountOf);
     },
     async listEvidence(uid, { from, through, newest = 1000 }) {
-      const rows = await run(sql.listEvidence, [uid, from, through, newest]);
+      const rows = await exec(sql.listEvidence, [uid, from, through, newest]);
       return [...rows].reverse().flatMap(({ evidence }) => (evidence as string).split("\n"));
     },
   } satisfies Partial<InternalStore>;

@@ -12,18 +12,18 @@ import { GUARD } from "./postgres-dialect.ts";
 
 /** Sends messages, and finds the unread ones, on a SQL database. */
 export function sqlMailbox(database: SqlDatabase): Mailbox {
-  const { run, now } = database;
+  const { exec, now } = database;
   const sql = mailboxStatements(database);
   return {
     async send({ namespace, id }, message, transaction) {
       const within = transaction === undefined ? undefined : database.within(transaction);
       const key = [namespace, id, entryNameOf(message), deadlineNameOf(message.name)];
-      const [sent] = await (within ?? run)(sql.send, [...key, message.value, now()]);
+      const [sent] = await (within ?? exec)(sql.send, [...key, message.value, now()]);
       if (sent !== undefined) {
         await database.notify("jobs", within, [HAS_NOTICES]).catch(ignoreEnded);
         return { status: "sent", isLate: Boolean(sent.late) };
       }
-      const [job] = await (within ?? run)(sql.whyNotSent, key);
+      const [job] = await (within ?? exec)(sql.whyNotSent, key);
       if (job === undefined) return { status: "unknown" };
       if (job.earlier === null) {
         return { status: isTerminalJob(job.status as JobStatus) ? "finished" : "full" };
@@ -32,11 +32,11 @@ export function sqlMailbox(database: SqlDatabase): Mailbox {
       return { status: "repeated", isLate: Boolean(job.late) };
     },
     async unread({ namespace, id, createdAt }) {
-      const entries = await select<JobDataEntry>(run, sql.unread, [namespace, id, createdAt]);
+      const entries = await select<JobDataEntry>(exec, sql.unread, [namespace, id, createdAt]);
       return entries.map(unreadMessageOf);
     },
     async loadJobs(jobs) {
-      const rows = await run(sql.load, [keyRows(jobs)]);
+      const rows = await exec(sql.load, [keyRows(jobs)]);
       return rows.map((row) => ({
         record: jobOf(row),
         mayHaveUnread: row.unread !== null,
@@ -44,18 +44,18 @@ export function sqlMailbox(database: SqlDatabase): Mailbox {
       }));
     },
     async noticed(limit) {
-      const jobs = await select<JobKey>(run, sql.noticed, [limit]);
+      const jobs = await select<JobKey>(exec, sql.noticed, [limit]);
       if (jobs.length === 0) return [];
-      const rows = await select<JobKey & JobDataEntry>(run, sql.unreadOfEach, [keyRows(jobs)]);
+      const rows = await select<JobKey & JobDataEntry>(exec, sql.unreadOfEach, [keyRows(jobs)]);
       const byJob = Map.groupBy(rows, keyText);
       return jobs.map((job) => ({
         ...job,
         unread: (byJob.get(keyText(job)) ?? []).map(unreadMessageOf),
       }));
     },
-    watchEnds: (jobs) => select<JobKey>(run, sql.watchEnds, [keyRows(jobs)]),
+    watchEnds: (jobs) => select<JobKey>(exec, sql.watchEnds, [keyRows(jobs)]),
     addMark: async ({ namespace, id, createdAt }, name) =>
-      (await run(sql.addMark, [namespace, id, createdAt, name, now()])).length > 0,
+      (await exec(sql.addMark, [namespace, id, createdAt, name, now()])).length > 0,
   };
 }
 

@@ -27,9 +27,9 @@ import { where } from "./lists.ts";
 const SEARCHED_JOBS = 20_000;
 
 export function sqlManage(database: SqlDatabase): ManageStore {
-  const { run } = database;
+  const { exec } = database;
   return {
-    count: (namespace) => select<StatusCount>(run, ...countJobs(database, namespace)),
+    count: (namespace) => select<StatusCount>(exec, ...countJobs(database, namespace)),
     async tally(conditions) {
       const query = { ...conditions, limit: SEARCHED_JOBS };
       const source = await sourceOf(database, query);
@@ -39,17 +39,17 @@ export function sqlManage(database: SqlDatabase): ManageStore {
       const text = `select status, count(*) as count from (${jobs}) j
         group by status
         ${INDEX_ORDER}`;
-      const rows = await select<StatusCount>(run, text, values);
+      const rows = await select<StatusCount>(exec, text, values);
       const isFull = !query.parent && sumOf(rows, ({ count }) => count) === SEARCHED_JOBS;
-      const [next] = isFull ? await run(...endOfSearch(source, query)) : [];
+      const [next] = isFull ? await exec(...endOfSearch(source, query)) : [];
       const counts = Object.fromEntries(rows.map(({ status, count }) => [status, count]));
       return { counts, next: next as JobPosition | undefined };
     },
     async scan(query) {
-      if (await database.listing.isKnownEmpty?.(run, query)) return { records: [] };
+      if (await database.listing.isKnownEmpty?.(exec, query)) return { records: [] };
       const source = await sourceOf(database, query);
       const needsEnd = query.hint !== undefined && query.end === undefined;
-      const [row] = needsEnd ? await run(...endOfSearch(source, query)) : [query.end];
+      const [row] = needsEnd ? await exec(...endOfSearch(source, query)) : [query.end];
       const end = row as JobPosition | undefined;
       let records: readonly JobRecord[] = [];
       let { after } = query;
@@ -57,7 +57,7 @@ export function sqlManage(database: SqlDatabase): ManageStore {
       // changed or were deleted during the read.
       for (;;) {
         const limit = query.limit - records.length;
-        const rows = await run(...listJobs(source, { ...query, after, limit }, end));
+        const rows = await exec(...listJobs(source, { ...query, after, limit }, end));
         const isListed = (job: JobRecord): boolean => isInScan(job, query);
         records = records.concat(await readListed(database, rows, { isListed }));
         if (isCutBySize(records)) return { records, next: records.at(-1) };
@@ -119,10 +119,10 @@ export function newestJobs(dialect: SqlDialect, filter: JobFilter): Statement {
 }
 
 async function sourceOf(database: SqlDatabase, query: JobScan): Promise<Source> {
-  const { listing, run, table, indexedBy } = database;
+  const { listing, exec, table, indexedBy } = database;
   const jobs = query.parent
     ? `${table("jobs")} ${indexedBy("jobs_children")}`
-    : ((await listing.findSource?.(run, query)) ?? table("jobs"));
+    : ((await listing.findSource?.(exec, query)) ?? table("jobs"));
   return { ...database, jobs };
 }
 

@@ -25,23 +25,23 @@ export type Script<T> = Generator<string, T, readonly Row[]>;
 
 /** A set of tables and their migrations, in one kind of database. */
 export interface MigrationTarget {
-  readonly latestStep: number;
-  /** The error text for tables that a newer release has migrated beyond `latestStep`. */
+  readonly latestMigration: number;
+  /** The error text for tables that a newer release has migrated beyond `latestMigration`. */
   readonly newer: { readonly reason: string; readonly help: string };
   /** Returns the step up to which all migrations are applied; 0 in an empty database. */
-  readStep(): Script<number>;
+  readApplied(): Script<number>;
   /** The statements that apply and record all migrations after `step`. */
-  upgradeFrom(step: number): readonly string[];
+  upgradeFrom(applied: number): readonly string[];
 }
 
 type Send = (text: string, values: readonly unknown[]) => Promise<readonly Row[]>;
 
 /**
  * Whether any migration is pending. Rejects with the code `newer` if the tables record a step
- * beyond `latestStep`.
+ * beyond `latestMigration`.
  */
 export async function needsMigration(target: MigrationTarget, send: Send): Promise<boolean> {
-  return (await drive(checkedStep(target), send)) < target.latestStep;
+  return (await drive(checkedApplied(target), send)) < target.latestMigration;
 }
 
 /** Applies the pending migrations in the transaction that `send` belongs to. */
@@ -70,17 +70,17 @@ export function indexesOf(migrations: readonly Migration[]): readonly Index[] {
 }
 
 function* upgrade(target: MigrationTarget): Script<void> {
-  const step = yield* checkedStep(target);
-  if (step === target.latestStep) return;
-  for (const statement of target.upgradeFrom(step)) yield statement;
+  const applied = yield* checkedApplied(target);
+  if (applied === target.latestMigration) return;
+  for (const statement of target.upgradeFrom(applied)) yield statement;
   // A newer release may have migrated the tables while we waited for a lock.
-  yield* checkedStep(target);
+  yield* checkedApplied(target);
 }
 
-function* checkedStep({ readStep, latestStep, newer }: MigrationTarget): Script<number> {
-  const step = yield* readStep();
-  if (step > latestStep) throw new StoreError("newer", newer.reason, newer.help);
-  return step;
+function* checkedApplied({ readApplied, latestMigration, newer }: MigrationTarget): Script<number> {
+  const applied = yield* readApplied();
+  if (applied > latestMigration) throw new StoreError("newer", newer.reason, newer.help);
+  return applied;
 }
 
 async function drive<T>(script: Script<T>, send: Send): Promise<T> {

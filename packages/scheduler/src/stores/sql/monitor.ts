@@ -18,7 +18,7 @@ import { WORK } from "./job-rows.ts";
 import { LISTED_COLUMNS, readListed } from "./large-jobs.ts";
 
 const ROLLUP: Columns = [
-  ["stepMs", "step_ms", "int"],
+  ["bucketMs", "step_ms", "int"],
   ["at", "at", "bigint"],
   ["work", "work", "text"],
   ["tally", "tally", "text"],
@@ -32,7 +32,7 @@ const SAMPLE_BLOCKS = 1_000;
 type CountRow = QueuedCount & { readonly failed: number };
 
 export function sqlMonitor(database: SqlDatabase): MonitorStore {
-  const { run, now } = database;
+  const { exec, now } = database;
   const columns = queuedColumns(database);
   const sql = {
     ...rollupStatements(database),
@@ -41,8 +41,8 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
     countDue: counted(dueJobs(database, columns)),
     sampleQueued: counted(database.census.sample(columns)),
   };
-  const count = async (text: string, values: Parameters<typeof run>[1]) =>
-    (await select<CountRow>(run, text, values)).map(
+  const count = async (text: string, values: Parameters<typeof exec>[1]) =>
+    (await select<CountRow>(exec, text, values)).map(
       ({ work, groupKey, state, count, failed, dueSince }): QueuedCount => ({
         work,
         groupKey,
@@ -69,7 +69,7 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
     sampleQueued: () => count(sql.sampleQueued, [SAMPLE_BLOCKS, now()]),
     countRequeued(works, window) {
       const items = works.map((work) => ({ work }));
-      return select<RequeuedCount>(run, sql.countRequeued, [
+      return select<RequeuedCount>(exec, sql.countRequeued, [
         { columns: WORK, items },
         now(),
         window,
@@ -78,14 +78,14 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
     listRetries: async (items, limit) =>
       readListed(
         database,
-        await run(sql.listRetries, [{ columns: RETRY_WINDOW, items }, now(), limit]),
+        await exec(sql.listRetries, [{ columns: RETRY_WINDOW, items }, now(), limit]),
       ),
     listRefused: (items) =>
-      select<RefusedJob>(run, sql.listRefused, [{ columns: RETRY_WINDOW, items }, now()]),
-    rollups: ({ stepMs, since, until = FOREVER }, work) =>
+      select<RefusedJob>(exec, sql.listRefused, [{ columns: RETRY_WINDOW, items }, now()]),
+    rollups: ({ bucketMs, since, until = FOREVER }, work) =>
       work === undefined
-        ? select<Rollup>(run, sql.list, [stepMs, since, until])
-        : select<Rollup>(run, sql.listOfHandler, [stepMs, since, until, work]),
+        ? select<Rollup>(exec, sql.list, [bucketMs, since, until])
+        : select<Rollup>(exec, sql.listOfHandler, [bucketMs, since, until, work]),
     addRollups: (added, merge, kept) =>
       database.transact(async (send) => {
         // Serialize writers with an advisory lock, because a row that does not exist yet cannot be
@@ -98,7 +98,7 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
           const before = stored.get(rollupKey(row))?.tally;
           return before ? { ...row, tally: merge(before, row.tally) } : row;
         });
-        const prunes = kept.map(({ stepMs, since }): Statement => [sql.prune, [stepMs, since]]);
+        const prunes = kept.map(({ bucketMs, since }): Statement => [sql.prune, [bucketMs, since]]);
         await database.sendAll(send, [[sql.save, [{ columns: ROLLUP, items }]], ...prunes], []);
       }),
   };
@@ -133,7 +133,7 @@ function dueJobs(dialect: SqlDialect, columns: string): string {
 
 function rollupStatements({ table, rows }: SqlDialect) {
   const rollups = table("rollups");
-  const list = `select step_ms as "stepMs", at, work, tally
+  const list = `select step_ms as "bucketMs", at, work, tally
     from ${rollups}
     where step_ms = $1 and at >= $2 and at < $3`;
   return {
@@ -141,13 +141,13 @@ function rollupStatements({ table, rows }: SqlDialect) {
 
     listOfHandler: `${list} and work = $4`,
 
-    load: `select i."stepMs" as "stepMs", i."at" as at, i."work" as work,
+    load: `select i."bucketMs" as "bucketMs", i."at" as at, i."work" as work,
         (select tally from ${rollups}
-          where step_ms = i."stepMs" and at = i."at" and work = i."work") as tally
+          where step_ms = i."bucketMs" and at = i."at" and work = i."work") as tally
       from ${rows(ROLLUP)} i`,
 
     save: `insert into ${rollups} (step_ms, at, work, tally)
-      select i."stepMs", i."at", i."work", i."tally" from ${rows(ROLLUP)} i where true
+      select i."bucketMs", i."at", i."work", i."tally" from ${rows(ROLLUP)} i where true
       on conflict (step_ms, at, work) do update set tally = excluded.tally`,
 
     prune: `delete from ${rollups} where step_ms = $1 and at < $2`,

@@ -1,5 +1,5 @@
 import { sumOf } from "../../model/collections.ts";
-import type { Columns, Run } from "../database.ts";
+import type { Columns, Exec } from "../database.ts";
 import { INDEX_ORDER } from "./builder.ts";
 import type { CensusSql, Listing, OutcomeHold, SqlDialect } from "./dialect.ts";
 import { JOB_INSERT, WORK } from "./job-rows.ts";
@@ -75,7 +75,7 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     insertion: {
       seq: ", seq",
       batch: `(select *, nextval('${jobs}_seq_seq') as seq from ${rows(JOB_INSERT)} r)`,
-      order: `order by coalesce(case when strpos(i."run", '"uid"') > 0 then i."id" end,
+      order: `order by coalesce(case when strpos(i."facts", '"uid"') > 0 then i."id" end,
         i."uniqueKey", i."id") collate "C", i."namespace", seq`,
       hasKeyIndex: `'${jobs}_unique'::text::regclass is not null`,
     },
@@ -175,10 +175,10 @@ function listing(jobs: string, stored: string): Listing {
    * A subquery that reads a queue's Jobs from partial indexes. Undefined if the queue is large, or
    * has succeeded Jobs, which are in no partial index.
    */
-  const findQueueSource = async (run: Run, works: readonly string[]) => {
+  const findQueueSource = async (exec: Exec, works: readonly string[]) => {
     const text = `select ${COUNTED_STATUS} as status, sum(count) as count from ${stored}
       where ${OF_WORKS} group by 1 having sum(count) > 0 ${INDEX_ORDER}`;
-    const rows = await run(text, [JSON.stringify(works)]);
+    const rows = await exec(text, [JSON.stringify(works)]);
     const has = (status: string): boolean => rows.some((row) => row.status === status);
     if (has("succeeded") || sumOf(rows, ({ count }) => Number(count)) > SORTED_QUEUE) return;
     const predicates = [
@@ -201,7 +201,7 @@ function listing(jobs: string, stored: string): Listing {
 
     // Check `job_counts` first, because a scan would read a whole index to learn that a handler or
     // namespace has no matching Job.
-    async isKnownEmpty(run, { works, work, namespace, status, after }) {
+    async isKnownEmpty(exec, { works, work, namespace, status, after }) {
       if (after !== undefined || (works ?? work ?? namespace) === undefined) return false;
       const { text, values } = where("true", [
         [OF_WORKS.replace("$1", "?"), works && JSON.stringify(works)],
@@ -211,22 +211,22 @@ function listing(jobs: string, stored: string): Listing {
       ]);
       const source = isUnfinished(status) ? counts : stored;
       const total = `select sum(count) as total from ${source} ${text} ${INDEX_ORDER}`;
-      const [row] = await run(total, values);
+      const [row] = await exec(total, values);
       return Number(row?.total) === 0;
     },
 
     // Read a short queue from the partial indexes of unfinished Jobs, which workers keep clean.
     // Until a vacuum, `jobs_newest` has a dead `pending` entry for each finished Job, and checking
     // each entry reads the table.
-    async findSource(run, { status, works, due, groupKey }) {
-      if (works && (status ?? groupKey) === undefined) return findQueueSource(run, works);
+    async findSource(exec, { status, works, due, groupKey }) {
+      if (works && (status ?? groupKey) === undefined) return findQueueSource(exec, works);
       if (!isUnfinished(status)) return undefined;
       const { text, values } = where("true", [
         [OF_WORKS.replace("$1", "?"), works && JSON.stringify(works)],
         ["status = ?", status],
       ]);
       const total = `select sum(count) as total from ${counts} ${text} ${INDEX_ORDER}`;
-      const [row] = await run(total, values);
+      const [row] = await exec(total, values);
       if (Number(row?.total) > ((works ?? due) ? SORTED_QUEUE : SHORT_QUEUE)) return undefined;
       const queued = works ? `${ONLY_QUEUED} and ${OF_WORKS}` : ONLY_QUEUED;
       const predicates = status === "running" ? CLAIMED : [...CLAIMED, queued, BLOCKED];

@@ -14,27 +14,27 @@ const UNDECIDED = 200;
 
 /** The store calls that find deadlines and expiries, and apply retention settings. */
 export function retentionMethods(database: SqlDatabase, deletePage: ExpiryDriver) {
-  const { run, now } = database;
+  const { exec, now } = database;
   const sql = retentionStatements(database);
   return {
     overdueJobs: async (limit) =>
-      readListed(database, await run(sql.waking.deadlines, [now(), limit])),
-    nextWakeAt: async (only) => firstInstant(await run(sql.nextWake[only ?? "all"], [])),
+      readListed(database, await exec(sql.waking.deadlines, [now(), limit])),
+    nextWakeAt: async (only) => firstInstant(await exec(sql.nextWake[only ?? "all"], [])),
     async deleteExpired(query) {
       const at = now() - (query.lagMs ?? 0);
       const page = await deletePage(query, at);
       if (page !== undefined) return page;
       const limit = Math.min(query.limit, UNDECIDED);
-      const undecided = await readListed(database, await run(sql.waking.expiries, [at, limit]));
+      const undecided = await readListed(database, await exec(sql.waking.expiries, [at, limit]));
       const hasMore = undecided.length === limit || isCutBySize(undecided);
       return { isBusy: false, hasMore, undecided };
     },
     async pruneHistory(keep, limit) {
       const { ledgerMs, evidenceMs } = keep;
       const prune = pruneStatements(database, keep.keepsLatestRuns === true);
-      if ((await run(prune.ledger, [now() - ledgerMs, limit])).length === limit) return true;
-      if ((await run(prune.evidence, [now() - evidenceMs, limit])).length === limit) return true;
-      return (await run(sql.expireRemovedSchedules, [ledgerMs, limit])).length === limit;
+      if ((await exec(prune.ledger, [now() - ledgerMs, limit])).length === limit) return true;
+      if ((await exec(prune.evidence, [now() - evidenceMs, limit])).length === limit) return true;
+      return (await exec(sql.expireRemovedSchedules, [ledgerMs, limit])).length === limit;
     },
   } satisfies Partial<InternalStore>;
 }

@@ -14,7 +14,7 @@ import type {
 } from "../../model/records.ts";
 import { BLOCKED_RUNS, byKeyText, KEPT_RUNS, keyText } from "../../model/records.ts";
 import { runKeysOf, withNames } from "../../model/schedule.ts";
-import { type Columns, ignoreEnded, type Row, type Run, type Statement } from "../database.ts";
+import { type Columns, type Exec, ignoreEnded, type Row, type Statement } from "../database.ts";
 import { notificationsOf, type Topic } from "../notifications.ts";
 import type { InternalStore } from "../store.ts";
 import {
@@ -41,7 +41,7 @@ import {
 /** The store calls that decide and edit schedules. */
 export function scheduleMethods(database: SqlDatabase, driver: JobDriver) {
   const sql = scheduleStatements(database);
-  const { run, transact, now } = database;
+  const { exec, transact, now } = database;
   return {
     async decideSchedules({ limit, keep }, decide) {
       const count = await transact(async (send) => {
@@ -68,9 +68,9 @@ export function scheduleMethods(database: SqlDatabase, driver: JobDriver) {
         });
         return facts.length;
       });
-      return { count, nextAt: firstInstant(await run(sql.getNextWake, [])) };
+      return { count, nextAt: firstInstant(await exec(sql.getNextWake, [])) };
     },
-    blockedRuns: (schedules, limit) => loadBlockedRuns(run, sql, schedules, limit),
+    blockedRuns: (schedules, limit) => loadBlockedRuns(exec, sql, schedules, limit),
     async editSchedule(key, edit, transaction) {
       if (transaction === undefined) {
         return transact((send) =>
@@ -110,29 +110,29 @@ export function scheduleSyncCalls(database: SqlDatabase): Pick<InternalStore, "e
       const values = [JSON.stringify(names), namespace, owner];
       // Try the edit without locks first. A row lock is a write, so an edit that changes nothing
       // should take none.
-      const unlocked = await database.run(sql.listNamedOrOwned, values);
+      const unlocked = await database.exec(sql.listNamedOrOwned, values);
       const records = unlocked.map((row) => recordOf<ScheduleRecord>(SCHEDULE, row));
       const preview = edit(records.map((record) => ({ record, runs: [], ahead: [] })));
       if (preview.changes.length === 0) return preview.answer;
 
-      return database.transact(async (run) => {
+      return database.transact(async (exec) => {
         // Serialize the edits of a namespace. Two edits that only insert share no row lock, so the
         // schedules of both would remain.
         const { lockName, table } = database;
-        if (lockName) await run(lockName, [`${table("schedules")}/${namespace}`]);
+        if (lockName) await exec(lockName, [`${table("schedules")}/${namespace}`]);
         const rows: Row[] = [];
-        for (const row of await run(sql.lockNamedOrOwned, values)) {
-          rows.push(await withAllRuns(run, sql, row));
+        for (const row of await exec(sql.lockNamedOrOwned, values)) {
+          rows.push(await withAllRuns(exec, sql, row));
         }
-        const { answer: result, changes } = edit(await loadFacts(database, run, sql, rows));
+        const { answer: result, changes } = edit(await loadFacts(database, exec, sql, rows));
         const stored = new Set(rows.map(({ uid }) => uid));
         const items = changes.flatMap(({ record }) => (stored.has(record.uid) ? [] : [record]));
         if (items.length > 0) {
-          const inserted = await run(sql.insertSchedule, [{ columns: SCHEDULE, items }]);
+          const inserted = await exec(sql.insertSchedule, [{ columns: SCHEDULE, items }]);
           if (inserted.length < items.length) throw new LostRaceError();
           database.grew(items.length);
         }
-        await writeChanges(database, run, sql, {
+        await writeChanges(database, exec, sql, {
           changes: changes.filter(({ record }) => stored.has(record.uid)),
           update: sql.updateEditedSchedules,
           cleanup: [],
@@ -146,20 +146,20 @@ export function scheduleSyncCalls(database: SqlDatabase): Pick<InternalStore, "e
 
 /** The store calls for the pause of all schedules. Its table has at most one row. */
 export function pauseMethods(database: SqlDatabase) {
-  const { run, now } = database;
+  const { exec, now } = database;
   const sql = pauseStatements(database);
   return {
     async setPause(pause) {
-      if (pause === undefined) await run(sql.endPause, [now()]);
-      else await run(sql.upsertPause, [now(), pause.since, pause.until, pause.because ?? null]);
+      if (pause === undefined) await exec(sql.endPause, [now()]);
+      else await exec(sql.upsertPause, [now(), pause.since, pause.until, pause.because ?? null]);
       await database.notify("schedules");
     },
     async pause() {
-      const [row] = await run(sql.getActivePause, [now()]);
+      const [row] = await exec(sql.getActivePause, [now()]);
       return row && recordOf<Pause>(PAUSE, row);
     },
     async lastPause() {
-      const [row] = await run(sql.getLastPause, []);
+      const [row] = await exec(sql.getLastPause, []);
       return row && recordOf<Pause>(PAUSE, row);
     },
   } satisfies Partial<InternalStore>;
@@ -171,23 +171,23 @@ export function pauseMethods(database: SqlDatabase) {
  */
 async function editLocked<T>(
   database: SqlDatabase,
-  run: Run,
+  exec: Exec,
   sql: ScheduleStatements,
   options: Lookup & { readonly edit: (facts: ScheduleFacts | undefined) => EditResult<T> },
 ): Promise<T> {
   for (let attempt = 0; attempt < EDIT_ATTEMPTS; attempt += 1) {
-    const facts = await loadSchedule(database, run, sql, options);
+    const facts = await loadSchedule(database, exec, sql, options);
     const { answer: result, change } = options.edit(facts);
     if (change === undefined) return result;
     if (facts === undefined) {
-      const inserted = await run(sql.insertSchedule, [
+      const inserted = await exec(sql.insertSchedule, [
         { columns: SCHEDULE, items: [change.record] },
       ]);
       if (inserted.length === 0) continue;
     }
     // Notify other processes, which may be sleeping past the schedule's new wake time.
     const notifications = change.record.wakeAt === undefined ? [] : (["schedules"] as const);
-    const writing = writeChanges(database, run, sql, {
+    const writing = writeChanges(database, exec, sql, {
       changes: [change],
       update: sql.updateEditedSchedules,
       cleanup: [],
@@ -203,15 +203,15 @@ async function editLocked<T>(
 
 async function loadSchedule(
   database: SqlDatabase,
-  run: Run,
+  exec: Exec,
   sql: ScheduleStatements,
   { key, query }: Lookup,
 ): Promise<ScheduleFacts | undefined> {
-  const [found] = await run(query, [database.now(), key.namespace, key.name]);
+  const [found] = await exec(query, [database.now(), key.namespace, key.name]);
   if (found === undefined) return undefined;
-  const [facts] = await loadFacts(database, run, sql, [await withAllRuns(run, sql, found)]);
+  const [facts] = await loadFacts(database, exec, sql, [await withAllRuns(exec, sql, found)]);
   if (facts === undefined || key.runsIn === undefined) return facts;
-  const times = await run(sql.listRunTimes, [found.uid, key.runsIn.from, key.runsIn.through]);
+  const times = await exec(sql.listRunTimes, [found.uid, key.runsIn.from, key.runsIn.through]);
   return { ...facts, runTimes: times.map(({ at }) => at as Instant) };
 }
 
@@ -219,56 +219,56 @@ async function loadSchedule(
  * Completes a schedule's list of run ids. A list that has reached `KEPT_RUNS` may have dropped runs
  * that are still unfinished, so these are read and put in front.
  */
-async function withAllRuns(run: Run, sql: ScheduleStatements, row: Row): Promise<Row> {
+async function withAllRuns(exec: Exec, sql: ScheduleStatements, row: Row): Promise<Row> {
   const listed = new Set(JSON.parse(row.runs as string) as readonly unknown[]);
   if (listed.size < KEPT_RUNS) return row;
-  const unfinished = await run(sql.listUnfinishedRuns, [row.uid]);
+  const unfinished = await exec(sql.listUnfinishedRuns, [row.uid]);
   const dropped = unfinished.map(({ id }) => id).filter((id) => !listed.has(id));
   return { ...row, runs: JSON.stringify([...dropped, ...listed]) };
 }
 
 /** The uids of the schedules whose changes write a run that another transaction has locked. */
 async function withLockedRuns(
-  run: Run,
+  exec: Exec,
   sql: ScheduleStatements,
   changes: readonly ScheduleChange[],
 ): Promise<ReadonlySet<string | undefined>> {
   const runs = changes.flatMap(({ writes = [] }) => writes.map(({ before }) => before));
   if (runs.length === 0) return new Set();
-  const locked = byKeyText(await select<JobKey>(run, sql.ofJobs.data.locked, [keyRows(runs)]));
+  const locked = byKeyText(await select<JobKey>(exec, sql.ofJobs.data.locked, [keyRows(runs)]));
   return new Set(runs.filter((job) => locked.has(keyText(job))).map((job) => job.scheduleUid));
 }
 
 /** The keys of the new runs whose id an existing Job already has. */
 async function conflictingKeys(
-  run: Run,
+  exec: Exec,
   sql: ScheduleStatements,
   changes: readonly ScheduleChange[],
 ): Promise<readonly JobKey[]> {
   const runs = changes.flatMap(({ jobs = [] }) => jobs);
-  return runs.length === 0 ? [] : select<JobKey>(run, sql.listExistingJobKeys, [keyRows(runs)]);
+  return runs.length === 0 ? [] : select<JobKey>(exec, sql.listExistingJobKeys, [keyRows(runs)]);
 }
 
 /** Loads the runs and ledger rows that decisions need, in at most three statements. */
 async function loadFacts(
   database: SqlDatabase,
-  run: Run,
+  exec: Exec,
   sql: ScheduleStatements,
   rows: readonly Row[],
 ): Promise<readonly ScheduleFacts[]> {
   const schedules = rows.map((row) => recordOf<ScheduleRecord>(SCHEDULE, row));
   const runs = schedules.map(runKeysOf);
   const keys = runs.flat();
-  const found: readonly Row[] = keys.length === 0 ? [] : await run(sql.loadRuns, [keyRows(keys)]);
+  const found: readonly Row[] = keys.length === 0 ? [] : await exec(sql.loadRuns, [keyRows(keys)]);
   const loaded = new Map(found.map((row) => [`${row.run_namespace}/${row.run_id}`, row]));
-  const blocked = await loadBlockedRuns(run, sql, schedules, BLOCKED_RUNS);
+  const blocked = await loadBlockedRuns(exec, sql, schedules, BLOCKED_RUNS);
   const blockedOf = Map.groupBy(blocked, ({ scheduleUid = "" }) => scheduleUid);
   const now = database.now();
   const items = schedules
     .filter((_, i) => rows[i]?.isAhead)
     .map(({ uid, baseAt }) => ({ uid, after: Math.min(baseAt, now) }));
   const ahead =
-    items.length === 0 ? [] : await run(sql.listLedgerAfter, [{ columns: LEDGER_CURSOR, items }]);
+    items.length === 0 ? [] : await exec(sql.listLedgerAfter, [{ columns: LEDGER_CURSOR, items }]);
   const decided = ahead.map((row) => recordOf<LedgerRecord>(LEDGER, row));
   return schedules.map((record, i) => {
     const { uid } = record;
@@ -284,20 +284,20 @@ async function loadFacts(
 
 /** The first `limit` blocked runs of each schedule. Schedules without any cost no statement. */
 async function loadBlockedRuns(
-  run: Run,
+  exec: Exec,
   sql: ScheduleStatements,
   schedules: readonly ScheduleRecord[],
   limit: number,
 ): Promise<readonly JobRecord[]> {
   const items = schedules.flatMap(({ uid, blockedBy }) => (blockedBy ? { uid } : []));
   if (items.length === 0) return [];
-  return (await run(sql.listBlockedRuns, [{ columns: SCHEDULE_KEY, items }, limit])).map(jobOf);
+  return (await exec(sql.listBlockedRuns, [{ columns: SCHEDULE_KEY, items }, limit])).map(jobOf);
 }
 
 /** Writes the changes. Throws `LostRaceError` if a Job has changed since it was read. */
 async function writeChanges(
   database: SqlDatabase,
-  run: Run,
+  exec: Exec,
   sql: ScheduleStatements,
   options: {
     readonly changes: readonly ScheduleChange[];
@@ -319,7 +319,7 @@ async function writeChanges(
   const kept = changes.flatMap(({ record, isRemoved }) => (isRemoved ? [] : [record]));
   const removed = changes.flatMap(({ record: { uid }, isRemoved }) => (isRemoved ? [{ uid }] : []));
   if (writes.length > 0) {
-    const written = await writeJobs(run, sql.ofJobs, writes);
+    const written = await writeJobs(exec, sql.ofJobs, writes);
     if (written.length < writes.length) throw new LostRaceError();
   }
   const batch = (text: string, columns: Columns, items: readonly object[]): readonly Statement[] =>
@@ -337,7 +337,7 @@ async function writeChanges(
   const hasClaimable = jobs.length > 0 || notificationsOf(writes).includes("jobs");
   const enqueued: readonly Topic[] = hasClaimable ? ["jobs"] : [];
   const changed: readonly Topic[] = writes.length > 0 ? ["changes"] : [];
-  await database.sendAll(run, statements, [...notifications, ...enqueued, ...changed]);
+  await database.sendAll(exec, statements, [...notifications, ...enqueued, ...changed]);
   database.grew(jobs.length + ledger.length);
 }
 

@@ -51,7 +51,7 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): SqlStore {
       users += 1;
       // Discard any clock step seen so far: until it is open, a database may report this machine's
       // time instead of its own.
-      opened ??= closed.then(database.open).then(() => void clock.takeStepMs());
+      opened ??= closed.then(database.open).then(() => void clock.takeJumpMs());
       await opened.catch(async (error: unknown) => {
         await close();
         throw error;
@@ -76,9 +76,9 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): SqlStore {
     peers: driver.peers,
     wakeGroups: driver.wakeGroups,
     lockedJobs: async (keys) =>
-      database.isShared ? select<JobKey>(database.run, locked, [keyRows(keys)]) : [],
+      database.isShared ? select<JobKey>(database.exec, locked, [keyRows(keys)]) : [],
     largeSizes: largeSizesReader(database),
-    latestRuns: (keys) => select<JobKey>(database.run, latestRuns, [keyRows(keys)]),
+    latestRuns: (keys) => select<JobKey>(database.exec, latestRuns, [keyRows(keys)]),
     ...failureGroupMethods(database),
     ...retentionMethods(database, driver.deleteExpired),
     ...scheduleMethods(database, driver),

@@ -9,15 +9,15 @@ import { IS_CLAIMED } from "./job-rows.ts";
  * than the current settings allow.
  */
 export function sqlSweeps(database: SqlDatabase): SweepStore {
-  const { run, now } = database;
+  const { exec, now } = database;
   const sweeps = database.table("sweeps");
   return {
     async examine({ status, keepMs, after, limit }) {
       const sql = pageStatements(database, status);
-      const [page] = await run(sql.findEnd, [after, now() - keepMs, limit]);
+      const [page] = await exec(sql.findEnd, [after, now() - keepMs, limit]);
       if (!page?.count) return undefined;
       const throughAt = page.at as Instant;
-      const jobs = await select<SweepPage["jobs"][number]>(run, sql.longKept, [
+      const jobs = await select<SweepPage["jobs"][number]>(exec, sql.longKept, [
         after,
         throughAt,
         keepMs,
@@ -26,7 +26,7 @@ export function sqlSweeps(database: SqlDatabase): SweepStore {
     },
     positions: (settings) =>
       select<SweepPosition>(
-        run,
+        exec,
         `select subject, started_at as "startedAt", through_at as "throughAt"
           from ${sweeps} where settings = $1`,
         [settings],
@@ -36,9 +36,9 @@ export function sqlSweeps(database: SqlDatabase): SweepStore {
         values ($1, $2, $3, $4)
         on conflict (settings, subject)
         do update set started_at = excluded.started_at, through_at = excluded.through_at`;
-      await run(upsert, [settings, subject, startedAt, throughAt]);
+      await exec(upsert, [settings, subject, startedAt, throughAt]);
       if (subject === "history")
-        await run(`delete from ${sweeps} where started_at < $1`, [keptSince]);
+        await exec(`delete from ${sweeps} where started_at < $1`, [keptSince]);
     },
   };
 }

@@ -1,6 +1,6 @@
 import { factsOf } from "../../model/job-state.ts";
 import type { JobKey, JobRecord } from "../../model/records.ts";
-import type { Columns, Run } from "../database.ts";
+import type { Columns, Exec } from "../database.ts";
 import type { JobDataEntry } from "../job-data.ts";
 import { DELETED_CHILD } from "../needed-outcomes.ts";
 import { worksOf } from "../notifications.ts";
@@ -23,7 +23,7 @@ const TOKEN: Columns = [["token", "token", "text"]];
  * Job's wait may be over.
  */
 export function sqlWaits(database: SqlDatabase): WaitStore {
-  const { run } = database;
+  const { exec } = database;
   const sql = waitStatements(database);
   const ofJobs = jobStatements(database);
   const { queueBehindStopping } = flowStatements(database);
@@ -32,14 +32,14 @@ export function sqlWaits(database: SqlDatabase): WaitStore {
     id,
     createdAt,
   ];
-  const writeStep = async (send: Run, job: JobRecord, step: JobDataEntry): Promise<boolean> =>
+  const writeStep = async (send: Exec, job: JobRecord, step: JobDataEntry): Promise<boolean> =>
     (await send(ofJobs.data.writeStep, entryValues(job, step))).length > 0;
   return {
-    held: (jobs) => select<JobKey>(run, ofJobs.data.held, [keyRows(jobs)]),
-    watch: async (job) => void (await run(sql.watch, identity(job))),
+    held: (jobs) => select<JobKey>(exec, ofJobs.data.held, [keyRows(jobs)]),
+    watch: async (job) => void (await exec(sql.watch, identity(job))),
     async addChildren(parent, step, children) {
       let taken: JobRecord | undefined;
-      const add = async (send: Run): Promise<boolean> => {
+      const add = async (send: Exec): Promise<boolean> => {
         // This update locks the parent, so a repeated call waits for the first call, and then sees
         // whether it has committed.
         await send(sql.watch, identity(parent));
@@ -62,7 +62,7 @@ export function sqlWaits(database: SqlDatabase): WaitStore {
     },
     async progress({ namespace, id }, calls) {
       const items = calls.map((call) => ({ namespace, id, call }));
-      const rows = await run(sql.progress, [{ columns: CALL, items }]);
+      const rows = await exec(sql.progress, [{ columns: CALL, items }]);
       return new Map(
         rows.map(({ call, unfinished, failed }) => [
           call as string,
@@ -72,7 +72,7 @@ export function sqlWaits(database: SqlDatabase): WaitStore {
     },
     children: sqlChildSummaries(database),
     withChildren(jobs, transaction) {
-      const send = transaction === undefined ? run : database.within(transaction);
+      const send = transaction === undefined ? exec : database.within(transaction);
       return select<JobKey>(send, sql.withChildren, [keyRows(jobs), DELETED_CHILD]);
     },
     async unfinished(
@@ -81,18 +81,18 @@ export function sqlWaits(database: SqlDatabase): WaitStore {
       limit,
       unreservedAt = Number.MAX_SAFE_INTEGER,
     ) {
-      const rows = await run(sql.unfinished, [namespace, id, exceptPrefix, limit, unreservedAt]);
+      const rows = await exec(sql.unfinished, [namespace, id, exceptPrefix, limit, unreservedAt]);
       // Keep large children that changed during the read. If all were dropped, the empty list would
       // wrongly mean that no unfinished child is left.
       return readListed(database, rows, { isListed: () => true });
     },
     async outcome(parent, call) {
-      const [row] = await run(sql.entry, [...identity(parent), "outcome", call]);
+      const [row] = await exec(sql.entry, [...identity(parent), "outcome", call]);
       return row?.value as string | undefined;
     },
     async oldestUnread(job, name) {
       const prefix = entryNameOf({ name, key: "" });
-      const [row] = await select<JobDataEntry>(run, sql.oldestUnread, [...identity(job), prefix]);
+      const [row] = await select<JobDataEntry>(exec, sql.oldestUnread, [...identity(job), prefix]);
       return row && { name, key: row.name.slice(prefix.length), value: row.value };
     },
     markRead: (job, step, message) =>
@@ -101,8 +101,8 @@ export function sqlWaits(database: SqlDatabase): WaitStore {
         await send(sql.markRead, [...identity(job), entryNameOf(message)]);
         return true;
       }),
-    notices: (limit) => select<Notice>(run, sql.notices, [limit]),
-    dismiss: (items) => select<Notice>(run, sql.dismiss, [{ columns: TOKEN, items }]),
+    notices: (limit) => select<Notice>(exec, sql.notices, [limit]),
+    dismiss: (items) => select<Notice>(exec, sql.dismiss, [{ columns: TOKEN, items }]),
   };
 }
 

@@ -1,5 +1,5 @@
 import type { JobWrite } from "../../model/records.ts";
-import type { Columns, Row, Run } from "../database.ts";
+import type { Columns, Exec, Row } from "../database.ts";
 import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
 import { isFirstSuccess, isFresh, JOB_INSERT, JOB_UPDATE } from "../sql/job-rows.ts";
 import { jobStatements } from "../sql/job-statements.ts";
@@ -18,7 +18,7 @@ const COMPLETED: Columns = [...JOB_UPDATE, ["deleteAt", "wake_at", "bigint"]];
  */
 const INSERT_NEW = `insert into mesh_jobs (
     namespace, id, work, spec, run, created_at, due_at, wake_at, version, status)
-  select i."namespace", i."id", i."work", i."spec", i."run", i."createdAt", i."dueAt",
+  select i."namespace", i."id", i."work", i."spec", i."facts", i."createdAt", i."dueAt",
     i."deadlineAt", 1, 'pending' from ${ONE_ROW} i where true`;
 
 const COMPLETE = `update mesh_jobs
@@ -37,14 +37,14 @@ const COMPLETE = `update mesh_jobs
     and coalesce(worker = i."worker", true)`;
 
 export const sqliteInsertNew =
-  ({ run }: SqlDatabase): NonNullable<JobDriver["insertNew"]> =>
+  ({ exec }: SqlDatabase): NonNullable<JobDriver["insertNew"]> =>
   (jobs) =>
-    jobs.every(isFresh) ? run(INSERT_NEW, [{ columns: NEW, items: jobs }]) : undefined;
+    jobs.every(isFresh) ? exec(INSERT_NEW, [{ columns: NEW, items: jobs }]) : undefined;
 
 /** Returns a function that stores attempts' results, and returns the keys without a conflict. */
 export function resultWriter(
   database: SqlDatabase,
-): (send: Run, writes: readonly JobWrite[]) => Promise<readonly Row[]> {
+): (send: Exec, writes: readonly JobWrite[]) => Promise<readonly Row[]> {
   const { update } = jobStatements(database);
   return async (send, writes) => {
     const items = writes.flatMap(({ next }) => (next && isFirstSuccess(next) ? next : []));

@@ -5,8 +5,8 @@
 import { watch } from "node:fs";
 import { FOREVER } from "@mesh/views";
 import { realTimers } from "../../model/real-timers.ts";
-import type { WaitingWork } from "../../model/records.ts";
-import type { Run } from "../database.ts";
+import type { QueuedWork } from "../../model/records.ts";
+import type { Exec } from "../database.ts";
 import { type NewsListener, pauseNotice } from "../notifications.ts";
 import { select } from "../sql/builder.ts";
 import { jobStatements } from "../sql/job-statements.ts";
@@ -45,26 +45,29 @@ interface Source {
   dataVersion(): number | undefined;
   /** The path of the write-ahead log. */
   logPath(): string;
-  readonly read: Run;
+  readonly read: Exec;
 }
 
 /** Calls `notify` soon after commits of other connections. Returns the function that stops it. */
 export function watchChanges(source: Source, notify: NewsListener): () => void {
   const { dataVersion, logPath, read } = source;
-  const { waitingHandlers } = jobStatements(SQLITE_DIALECT);
+  const { queuedHandlers } = jobStatements(SQLITE_DIALECT);
   let version = dataVersion();
   let digest: unknown;
   let knownPauses = new Set<string>();
   const announce = async (): Promise<void> => {
     const [waiting, [row]] = await Promise.all([
-      select<WaitingWork>(read, waitingHandlers, ["[]"]),
+      select<QueuedWork>(read, queuedHandlers, ["[]"]),
       read(CHANGES_DIGEST, []),
     ]);
     const works = waiting.map(({ work }) => work);
     const pauses: [string, string, number][] = JSON.parse(String(row?.pauses ?? "[]"));
     const added = pauses.filter((pause) => !knownPauses.has(String(pause)));
     knownPauses = new Set(pauses.map(String));
-    notify("jobs", [...works, ...added.map(([work, groupKey]) => pauseNotice({ work, groupKey }))]);
+    notify("jobs", [
+      ...works,
+      ...added.map(([work, groupKey]) => pauseNotice({ queue: work, groupKey })),
+    ]);
     for (const topic of ["schedules", "events", "output"] as const) notify(topic);
     if (row?.digest !== digest) notify("changes");
     digest = row?.digest;

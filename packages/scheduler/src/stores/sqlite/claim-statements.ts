@@ -1,5 +1,5 @@
 import { FOREVER } from "@mesh/views";
-import { LEASE, sameKeyAheadOf, TAKEN, WAITING } from "../sql/claim-statements.ts";
+import { IS_QUEUED, LEASE, sameKeyAheadOf, TAKEN } from "../sql/claim-statements.ts";
 import { SQLITE_DIALECT } from "./dialect.ts";
 
 // The statements of a `QueueTransaction`. Two parameters are JSON lists of handlers: `members` has
@@ -23,16 +23,16 @@ const IS_FIRST_OF_KEY = `(debounce_key is null or (${sameKeyAheadOf(SQLITE_DIALE
 const IS_STARTABLE = `due_at <= i."now" and ${IS_UNRESERVED} and ${IS_FIRST_OF_KEY}`;
 
 /**
- * Builds the `from` and `where` clauses for a group's waiting Jobs (alias `c`) of these handlers.
+ * Builds the `from` and `where` clauses for a group's queued Jobs (alias `c`) of these handlers.
  */
 type Offered = (works: string, groupKey: string) => string;
 
 const sorted: Offered = (works, groupKey) => `from mesh_jobs c indexed by mesh_jobs_sorted
-  where c.work in ${works} and group_key = ${groupKey} and lane = 'sorted' and ${WAITING}`;
+  where c.work in ${works} and group_key = ${groupKey} and lane = 'sorted' and ${IS_QUEUED}`;
 
 const orderedHead: Offered = (works, groupKey) => `from mesh_jobs c
   where +c.work in ${works} and rowid = (select rowid from mesh_jobs c indexed by mesh_jobs_ordered
-    where c.work in ${MEMBERS} and group_key = ${groupKey} and group_key <> '' and ${WAITING}
+    where c.work in ${MEMBERS} and group_key = ${groupKey} and group_key <> '' and ${IS_QUEUED}
     order by rowid limit 1)`;
 
 /**
@@ -42,16 +42,16 @@ const orderedHead: Offered = (works, groupKey) => `from mesh_jobs c
 const UNGROUPED_HEAD = `from mesh_jobs c
   where +c.work in ${WORKS} and rowid = (select min(seq) from (
       select min(rowid) as seq from mesh_jobs indexed by mesh_jobs_queue
-        where work in ${MEMBERS} and lane = 'fifo' and ${WAITING}
+        where work in ${MEMBERS} and lane = 'fifo' and ${IS_QUEUED}
       union all
       select (select min(rowid) from mesh_jobs indexed by mesh_jobs_ungrouped
-          where work = member.value and group_key = '' and lane <> 'fifo' and ${WAITING})
+          where work = member.value and group_key = '' and lane <> 'fifo' and ${IS_QUEUED})
         from json_each(i."members") member))
     and not exists (select 1 from mesh_jobs indexed by mesh_jobs_leases
       where work in ${MEMBERS} and lease_expires_at is not null and group_key = '')`;
 
 const inLane = (lane: string): string => `from mesh_jobs c indexed by mesh_jobs_queue
-  where c.work in ${WORKS} and lane = '${lane}' and ${WAITING}`;
+  where c.work in ${WORKS} and lane = '${lane}' and ${IS_QUEUED}`;
 
 const READY_TURNS = `from mesh_turns t indexed by mesh_turns_by_handlers
   where work = i."queue" and ready_at = 0 and only_for is not null`;
@@ -124,11 +124,11 @@ const hold = (changes: string): string => `update mesh_jobs set version = versio
 
 const nextGroup = (work: string, groupKey: string): string => `(
   select rowid from mesh_jobs indexed by mesh_jobs_sorted
-  where work = ${work} and group_key > ${groupKey} and lane = 'sorted' and ${WAITING}
+  where work = ${work} and group_key > ${groupKey} and lane = 'sorted' and ${IS_QUEUED}
   order by group_key limit 1)`;
 const nextWork = (work: string): string => `(
   select rowid from mesh_jobs indexed by mesh_jobs_sorted
-  where work > ${work} and lane = 'sorted' and ${WAITING}
+  where work > ${work} and lane = 'sorted' and ${IS_QUEUED}
   order by work, group_key limit 1)`;
 
 /**
@@ -150,7 +150,7 @@ export const CLAIM = {
   members: `select work from mesh_handlers h
     where queue = $1
       and (not is_queue_only
-        or exists (select 1 from mesh_jobs where work = h.work and ${WAITING}))`,
+        or exists (select 1 from mesh_jobs where work = h.work and ${IS_QUEUED}))`,
 
   workers: "select id, works, concurrency from mesh_workers where expires_at > $1",
 

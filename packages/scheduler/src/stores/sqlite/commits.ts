@@ -5,8 +5,8 @@
 
 import { performance } from "node:perf_hooks";
 import { StoreError } from "../../errors/errors.ts";
-import { nextTurn, sleep } from "../../model/real-timers.ts";
-import type { Row, Run } from "../database.ts";
+import { sleep, yieldToIo } from "../../model/real-timers.ts";
+import type { Exec, Row } from "../database.ts";
 import type { Connection } from "./connection.ts";
 import { explained, isBusy } from "./errors.ts";
 import { quietPeriods } from "./quiet-periods.ts";
@@ -19,7 +19,7 @@ const TIMEOUT_MS = { thisProcess: 5_000, otherProcess: 30_000 };
 /** The delay between tries grows with the wait. */
 const RETRY_MS = { min: 1, max: 5 };
 /** How long a process keeps writing while another waits, and how long it then pauses. */
-const TURN_MS = 10;
+const HOLD_MS = 10;
 const GIVE_WAY_MS = 3;
 
 /** A file whose write lock other connections may hold. */
@@ -34,8 +34,8 @@ export interface Contended {
   hasWaiter(withinMs: number): boolean;
 }
 
-interface Item<Work> {
-  readonly work: Work;
+interface Item<Body> {
+  readonly body: Body;
   readonly since: number;
   readonly resolve: (result: never) => void;
   readonly reject: (error: unknown) => void;
@@ -43,19 +43,19 @@ interface Item<Work> {
   readonly isRetry?: boolean;
 }
 
-type Write = Item<(run: Run) => Promise<unknown>>;
+type Write = Item<(exec: Exec) => Promise<unknown>>;
 type Read = Item<(connection: Connection) => readonly Row[]>;
 
 export interface Commits {
   /**
-   * Queues `work` for the next shared commit, and resolves once its writes are on disk. `work` may
+   * Queues `body` for the next shared commit, and resolves once its writes are on disk. `body` may
    * be called more than once.
    */
-  add<T>(work: (run: Run) => Promise<T>): Promise<T>;
+  add<T>(body: (exec: Exec) => Promise<T>): Promise<T>;
   /** Runs a statement that writes nothing. It sees every commit that has resolved. */
-  readonly read: Run;
-  /** Whether `run` is the one that `add` passes to its `work`, rather than a caller's own. */
-  isOwn(run: Run): boolean;
+  readonly read: Exec;
+  /** Whether `exec` is the one that `add` passes to its `body`, rather than a caller's own. */
+  isOwn(exec: Exec): boolean;
   isIdle(): boolean;
   /** Resolves when everything added so far has been committed or has failed. */
   settled(): Promise<unknown>;
@@ -67,11 +67,11 @@ export function groupCommits(file: Contended): Commits {
   let reads: Read[] = [];
   let running: Promise<void> | undefined;
   let writer: Connection;
-  let turnBeganAt = performance.now();
+  let lockedSince = performance.now();
   const pending = new Set<Promise<unknown>>();
-  const run: Run = async (text, values) => writer.all(text, values);
+  const exec: Exec = async (text, values) => writer.all(text, values);
   const quiet = quietPeriods();
-  const waitForTurn = async (ms: number): Promise<void> => {
+  const waitForLock = async (ms: number): Promise<void> => {
     const began = performance.now();
     await sleep(ms);
     quiet.recordWait(began, performance.now());
@@ -94,39 +94,39 @@ export function groupCommits(file: Contended): Commits {
     }
   };
   const mustGiveWay = (): boolean => {
-    if (performance.now() - turnBeganAt < TURN_MS) return false;
-    turnBeganAt = performance.now();
-    // Looks back less than `TURN_MS`, so that this process does not see its own last announcement.
-    return file.hasWaiter(TURN_MS - 2);
+    if (performance.now() - lockedSince < HOLD_MS) return false;
+    lockedSince = performance.now();
+    // Looks back less than `HOLD_MS`, so that this process does not see its own last announcement.
+    return file.hasWaiter(HOLD_MS - 2);
   };
   const runAll = async (): Promise<void> => {
     while (writes.length + reads.length > 0) {
-      if (writes.length > 0 && mustGiveWay()) await waitForTurn(GIVE_WAY_MS);
+      if (writes.length > 0 && mustGiveWay()) await waitForLock(GIVE_WAY_MS);
       const isQuiet = writes.length > 0 && quiet.includes(performance.now());
       const batch = isQuiet ? [] : writes.splice(0, writes[0]?.isRetry ? 1 : Infinity);
       const queries = reads.splice(0);
       const written = await attempt(batch, (connection) => {
         writer = connection;
-        return commit(connection, batch, run);
+        return commit(connection, batch, exec);
       });
       const read = await attempt(queries, (connection) => readAll(connection, queries));
       writes = written.left.concat(writes);
       reads = read.left.concat(reads);
       if (written.since !== undefined) {
         file.announceWait();
-        turnBeganAt = performance.now();
+        lockedSince = performance.now();
       }
       const since = written.since ?? read.since;
       // Yield first, so that resolved callers do not resume in the middle of the next transaction.
-      if (since !== undefined) await waitForTurn(retryMs(since));
-      else await (isQuiet ? sleep(RETRY_MS.max) : nextTurn());
+      if (since !== undefined) await waitForLock(retryMs(since));
+      else await (isQuiet ? sleep(RETRY_MS.max) : yieldToIo());
     }
     running = undefined;
   };
-  const enqueue = <Work, T>(items: Item<Work>[], work: Work): Promise<T> => {
+  const enqueue = <Body, T>(items: Item<Body>[], body: Body): Promise<T> => {
     const result = new Promise<T>((resolve, reject) => {
-      items.push({ work, since: performance.now(), resolve, reject });
-      running ??= nextTurn().then(runAll);
+      items.push({ body, since: performance.now(), resolve, reject });
+      running ??= yieldToIo().then(runAll);
     });
     const forget = () => pending.delete(result);
     pending.add(result);
@@ -134,19 +134,19 @@ export function groupCommits(file: Contended): Commits {
     return result;
   };
   return {
-    add: (work) => enqueue(writes, work),
+    add: (body) => enqueue(writes, body),
     read: (text, values) => enqueue(reads, (connection) => connection.all(text, values)),
-    isOwn: (other) => other === run,
+    isOwn: (other) => other === exec,
     isIdle: () => running === undefined,
     settled: () => Promise.allSettled(pending),
   };
 }
 
-/** Retries `work` while it fails with a busy error, until `isOver` says to give up. */
-export async function untilFree<T>(work: () => T, isOver: (since: number) => boolean): Promise<T> {
+/** Retries `body` while it fails with a busy error, until `isOver` says to give up. */
+export async function untilFree<T>(body: () => T, isOver: (since: number) => boolean): Promise<T> {
   for (const since = performance.now(); ; await sleep(retryMs(since))) {
     try {
-      return work();
+      return body();
     } catch (error) {
       if (!isBusy(error) || isOver(since)) throw error;
     }
@@ -170,13 +170,13 @@ const retryMs = (since: number): number =>
 async function commit(
   connection: Connection,
   items: readonly Write[],
-  run: Run,
+  exec: Exec,
 ): Promise<readonly Write[]> {
   connection.limitLog();
   connection.all("begin immediate", []);
   const results: unknown[] = [];
   try {
-    for (const { work } of items) results.push(await work(run));
+    for (const { body } of items) results.push(await body(exec));
     if (!connection.hasLog()) throw deletedDuringWrite();
     connection.all("commit", []);
   } catch (error) {
@@ -197,9 +197,9 @@ async function commit(
  */
 function readAll(connection: Connection, items: readonly Read[]): readonly Read[] {
   connection.all("begin", []);
-  for (const { work, resolve, reject } of items) {
+  for (const { body, resolve, reject } of items) {
     try {
-      resolve(work(connection) as never);
+      resolve(body(connection) as never);
     } catch (error) {
       if (!isBusy(error)) {
         reject(explained(error));

@@ -53,7 +53,7 @@ const CHECKPOINT_PAGES = 3_000;
 /** A log beyond this size has missed its checkpoints. */
 const MAX_LOG_BYTES = 16 * 2 ** 20;
 /** Changes to a file within this time may get the same timestamp. */
-const TIMESTAMP_STEP_MS = 20;
+const TIMESTAMP_RESOLUTION_MS = 20;
 
 export function connect(Driver: SqliteDriver, path: string): Connection {
   const database = new Driver(path);
@@ -179,7 +179,7 @@ function descriptorFinder(currentIndex: () => Inode | undefined): () => readonly
       timestamp = index?.mtimeNs;
       changedAt = performance.now();
     }
-    if (searchedAt < changedAt + TIMESTAMP_STEP_MS) {
+    if (searchedAt < changedAt + TIMESTAMP_RESOLUTION_MS) {
       searchedAt = performance.now();
       descriptors = descriptorsOf(index);
     } else if (descriptors.length > 1) {

@@ -2,8 +2,8 @@ import { existsSync } from "node:fs";
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
 import { LostRaceError, StoreError } from "../../errors/errors.ts";
-import { nextTurn, realTimers } from "../../model/real-timers.ts";
-import type { Database, Row, Run } from "../database.ts";
+import { realTimers, yieldToIo } from "../../model/real-timers.ts";
+import type { Database, Exec, Row } from "../database.ts";
 import { emitter, type NewsListener, type StoreWarning, type Topic } from "../notifications.ts";
 import { isRows } from "../sql/builder.ts";
 import type { SqlDatabase } from "../sql/dialect.ts";
@@ -27,7 +27,7 @@ import { outwaitOlderProcesses } from "./older-processes.ts";
 import { isRead, prepare, type SqliteDatabase } from "./statement.ts";
 import {
   atomically,
-  bindCall,
+  bindTransaction,
   checkConnection,
   checkInTransaction,
   checkStillOpen,
@@ -55,7 +55,7 @@ export const pathOf = (file: string): string =>
  * `await`.
  */
 export interface FileDatabase extends SqlDatabase {
-  readonly bindCall: InternalStore["transactions"]["bind"];
+  readonly bindTransaction: InternalStore["transactions"]["bind"];
   sendWithin(transaction: unknown, text: string, values: readonly unknown[]): readonly Row[];
   /** Notifies several times over the next half second, for a caller's commit at an unknown time. */
   notifyLater(topic: Topic, works?: readonly string[]): void;
@@ -74,8 +74,8 @@ export function sqliteDatabase(
   const notifyLater: FileDatabase["notifyLater"] = (topic, works) => {
     for (const delay of POLLS_MS) realTimers.setTimeout(broadcast, delay, topic, works).unref();
   };
-  const notify: Database["notify"] = async (topic, run, works) => {
-    if (run === undefined || current()?.commits.isOwn(run))
+  const notify: Database["notify"] = async (topic, exec, works) => {
+    if (exec === undefined || current()?.commits.isOwn(exec))
       realTimers.setImmediate(broadcast, topic, works);
     else notifyLater(topic, works);
   };
@@ -94,16 +94,16 @@ export function sqliteDatabase(
       send.finalize();
     }
   };
-  const transact: Database["transact"] = async (work) => {
+  const transact: Database["transact"] = async (body) => {
     for (;;) {
       try {
-        return await opened().commits.add(work);
+        return await opened().commits.add(body);
       } catch (error) {
         if (!(error instanceof LostRaceError)) throw error;
       }
     }
   };
-  const run: Run = async (text, values) =>
+  const exec: Exec = async (text, values) =>
     isRead(text) ? opened().commits.read(text, values) : transact((send) => send(text, values));
   return {
     ...SQLITE_DIALECT,
@@ -111,21 +111,21 @@ export function sqliteDatabase(
     openWithin: async (transaction) => prepareWithin(checked(unbound(transaction))),
     now,
     writers: 1,
-    run,
-    urgent: run,
+    exec,
+    urgent: exec,
     transact,
-    async sendAll(run, statements, topics) {
-      for (const [text, values] of statements) await run(text, values);
-      for (const topic of topics) await notify(topic, run);
+    async sendAll(exec, statements, topics) {
+      for (const [text, values] of statements) await exec(text, values);
+      for (const topic of topics) await notify(topic, exec);
     },
-    async bindCall(transaction, call) {
+    async bindTransaction(transaction, call) {
       const found = underlying(transaction);
       // Await only if necessary, because a synchronous transaction callback ends at the first
       // await. Only Knex gives a promise, and its callbacks are asynchronous.
       const own = checked(unbound(found instanceof Promise ? await found : found));
       checkInTransaction(own);
       prepareWithin(own);
-      return bindCall(own, call);
+      return bindTransaction(own, call);
     },
     within: (transaction) => async (text, values) => sendWithin(transaction, text, values),
     sendWithin,
@@ -168,7 +168,7 @@ function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMod
     const closing = file;
     await closing?.commits.settled();
     // A call that is under way may queue one more statement.
-    await nextTurn();
+    await yieldToIo();
     file = undefined;
     await closing?.commits.settled();
     closing?.leave(user);
@@ -237,7 +237,7 @@ function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMod
     onNews(listener: NewsListener): () => void {
       const end = topics.listen(listener);
       if (name === IN_MEMORY || mode.lock === "exclusive") return end;
-      const read: Run = async (text, values) => opened().commits.read(text, values);
+      const read: Exec = async (text, values) => opened().commits.read(text, values);
       const source = { dataVersion: () => file?.dataVersion(), logPath: () => `${path}-wal`, read };
       stopWatching ??= watchChanges(source, topics.emit);
       return () => {
@@ -252,19 +252,19 @@ function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMod
 }
 
 /**
- * Calls `work` while this process has a lock on the file, which it takes briefly if no store holds
+ * Calls `body` while this process has a lock on the file, which it takes briefly if no store holds
  * one. Throws if another process has the file exclusively.
  */
 function withLock(
   driver: SqliteDriver,
   path: string,
   mode: OpenMode,
-  work: (isAlone: Lock["isAlone"]) => void,
+  body: (isAlone: Lock["isAlone"]) => void,
 ): void {
   const { isAlone } = openFiles().get(path) ?? {};
   const lock = isAlone ? { isAlone, close() {} } : takeLock(driver, path, mode.lock);
   try {
-    work(lock.isAlone);
+    body(lock.isAlone);
   } finally {
     lock.close();
   }

@@ -33,11 +33,11 @@ export function checkedDriver(Driver: SqliteDriver): SqliteDriver {
   }
 }
 
-/** Calls `work` with an empty in-memory database. */
-export function withScratch<T>(Driver: SqliteDriver, work: (scratch: SqliteDatabase) => T): T {
+/** Calls `body` with an empty in-memory database. */
+export function withScratch<T>(Driver: SqliteDriver, body: (scratch: SqliteDatabase) => T): T {
   const scratch = new Driver(":memory:");
   try {
-    return work(scratch);
+    return body(scratch);
   } finally {
     scratch.close();
   }

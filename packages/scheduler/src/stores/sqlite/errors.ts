@@ -35,10 +35,10 @@ export function isBusy(error: unknown): boolean {
   return fileErrorOf(Object(cause))?.[1] === "BUSY";
 }
 
-/** Calls `work`, which uses a caller's connection, and turns a busy error into one with advice. */
-export function explainingBusy<T>(work: () => T): T {
+/** Calls `body`, which uses a caller's connection, and turns a busy error into one with advice. */
+export function explainingBusy<T>(body: () => T): T {
   try {
-    return work();
+    return body();
   } catch (error) {
     if (isStoreError(error) || !isBusy(error)) throw error;
     throw new StoreError(

@@ -1,9 +1,9 @@
 import { compareQueued } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { NO_GROUP } from "../../model/flow-keys.ts";
-import type { Rows, Run } from "../database.ts";
+import type { Exec, Rows } from "../database.ts";
 import { type Exchange, type ServedQueue, storedFlags } from "../exchange.ts";
-import type { Scope, WorkerRecord } from "../flow.ts";
+import type { WorkerRecord, WorkGroup } from "../flow.ts";
 import { claimQueues, type QueueTransaction } from "../local-claim.ts";
 import {
   type Candidate,
@@ -43,7 +43,7 @@ export function sqliteExchange(database: SqlDatabase, lastLimits: Map<string, un
     });
 }
 
-interface DueGroup extends Scope {
+interface DueGroup extends WorkGroup {
   /** The shared queue that the group's handler is in, or null. */
   readonly queue: string | null;
   readonly lacksTurn: number;
@@ -52,7 +52,7 @@ interface DueGroup extends Scope {
 /** Repairs the round-robin: adds back each group that could start a Job but is missing from it. */
 export function sqliteGroupWaker(database: SqlDatabase): JobDriver["wakeGroups"] {
   const transactionOf = queueTransactions(database);
-  const repair = async (send: Run, groups: readonly DueGroup[]): Promise<void> => {
+  const repair = async (send: Exec, groups: readonly DueGroup[]): Promise<void> => {
     const now = database.now();
     for (const [work, own] of Map.groupBy(groups, ({ work }) => work)) {
       const works = [work];
@@ -69,7 +69,7 @@ export function sqliteGroupWaker(database: SqlDatabase): JobDriver["wakeGroups"]
   };
   return async (after, limit) => {
     const values = [after.work, after.groupKey, limit, database.now()];
-    const groups = await select<DueGroup>(database.run, CLAIM.nextGroups, values);
+    const groups = await select<DueGroup>(database.exec, CLAIM.nextGroups, values);
     const withoutTurn = groups.filter(({ lacksTurn }) => lacksTurn);
     if (withoutTurn.length > 0) await database.transact((send) => repair(send, withoutTurn));
     return groups.map(({ work, groupKey }) => ({ work, groupKey }));
@@ -77,7 +77,7 @@ export function sqliteGroupWaker(database: SqlDatabase): JobDriver["wakeGroups"]
 }
 
 interface Context {
-  readonly send: Run;
+  readonly send: Exec;
   readonly now: Instant;
   /** A reservation that ends by this time has expired. */
   readonly expiredBy: Instant;

@@ -18,7 +18,7 @@ const BATCH = 100;
 /** Deletes a page of expired Jobs in one transaction. */
 export function sqliteExpiry({ transact }: Database): ExpiryDriver {
   return ({ limit, ...kept }, now) =>
-    transact(async (run) => {
+    transact(async (exec) => {
       const endAt = performance.now() + PAGE_MS;
       const listDue = dueStatement(kept.keepsLatestRuns ? `${IS_HELD} or ${IS_LATEST}` : IS_HELD);
       let undecided: readonly JobRecord[] = [];
@@ -26,15 +26,15 @@ export function sqliteExpiry({ transact }: Database): ExpiryDriver {
       let left = limit;
       do {
         const size = Math.min(BATCH, left);
-        const due = await run(listDue, [now, size, ...keptValues(kept)]);
+        const due = await exec(listDue, [now, size, ...keptValues(kept)]);
         const known = due.filter((row) => row.expires_at !== null);
         const expired = known.filter((row) => (row.expires_at as number) <= now);
         const postponed = known.filter((row) => (row.expires_at as number) > now);
-        for (const row of postponed) await run(POSTPONE, [row.expires_at, row.rowid]);
-        if (expired.length > 0) for (const text of DELETE) await run(text, [rowids(expired)]);
+        for (const row of postponed) await exec(POSTPONE, [row.expires_at, row.rowid]);
+        if (expired.length > 0) for (const text of DELETE) await exec(text, [rowids(expired)]);
         if (known.length < due.length) {
           const others = due.filter((row) => row.expires_at === null);
-          undecided = (await run(LOAD, [rowids(others)])).map(jobOf);
+          undecided = (await exec(LOAD, [rowids(others)])).map(jobOf);
         }
         hasMore = due.length === size;
         left -= size;

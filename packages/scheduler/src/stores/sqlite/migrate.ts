@@ -3,7 +3,7 @@ import type { Migration, MigrationTarget, Script } from "../sql/migrate.ts";
 import { indexesOf, migrateSync } from "../sql/migrate.ts";
 import { hasTable, pendingStatements, triggersOf } from "./compatible-migrations.ts";
 import type { Lock } from "./lock.ts";
-import { createStepsTable, sqliteTarget } from "./migration-sql.ts";
+import { createMigrationsTable, sqliteTarget } from "./migration-sql.ts";
 import { createTables } from "./migrations/001-create-tables.ts";
 import { listsAndPauses } from "./migrations/002-lists-and-pauses.ts";
 import { failedRuns } from "./migrations/003-failed-runs.ts";
@@ -61,7 +61,7 @@ const MIGRATIONS: readonly Migration[] = [
 /** The migrations that record no step. They run before `lockOut`, as a part of its step. */
 const COMPATIBLE_MIGRATIONS: readonly CompatibleMigration[] = [waits, upkeep];
 
-const STEPS_TABLE = "mesh_steps";
+const MIGRATIONS_TABLE = "mesh_steps";
 const BEFORE_NAME = /^create (?:table|view|trigger|index|unique index) (?:if not exists )?/;
 const CREATE_OR_DROP = /^(create|drop) (?:table|view|index|unique index) (?:if exists )?(\w+)/;
 
@@ -72,7 +72,7 @@ const CREATE_OR_DROP = /^(create|drop) (?:table|view|index|unique index) (?:if e
 export function migrationSql(): string {
   const compatible = COMPATIBLE_MIGRATIONS.flatMap(({ statements }) => statements);
   const statements = [
-    createStepsTable(STEPS_TABLE),
+    createMigrationsTable(MIGRATIONS_TABLE),
     ...targetOf("the database", compatible).upgradeFrom(0),
   ];
   return `${statements.join(";\n")};\n`;
@@ -102,14 +102,19 @@ export function migrateSqlite(
 
 /** Throws if the tables need a migration, or have a step of a newer release. It writes nothing. */
 export function checkMigrated(database: SqliteDatabase, file: string): void {
-  const hasSteps = hasTable(database, STEPS_TABLE);
-  const [last] = hasSteps ? query(database, `select max(step) as step from ${STEPS_TABLE}`) : [];
-  const step = Number(last?.step ?? 0);
-  const { latestStep, newer } = targetOf(file);
-  if (step > latestStep) throw new StoreError("newer", newer.reason, newer.help);
-  if (step === latestStep && pendingStatements(database, COMPATIBLE_MIGRATIONS).length === 0)
+  const hasSteps = hasTable(database, MIGRATIONS_TABLE);
+  const [last] = hasSteps
+    ? query(database, `select max(step) as step from ${MIGRATIONS_TABLE}`)
+    : [];
+  const applied = Number(last?.step ?? 0);
+  const { latestMigration, newer } = targetOf(file);
+  if (applied > latestMigration) throw new StoreError("newer", newer.reason, newer.help);
+  if (
+    applied === latestMigration &&
+    pendingStatements(database, COMPATIBLE_MIGRATIONS).length === 0
+  )
     return;
-  throw notMigrated(file, step === 0 ? "has no Mesh tables" : "is from an older release");
+  throw notMigrated(file, applied === 0 ? "has no Mesh tables" : "is from an older release");
 }
 
 export function notMigrated(file: string, state: string): StoreError {
@@ -124,10 +129,10 @@ export function notMigrated(file: string, state: string): StoreError {
  */
 export function lockForWrite(own: SqliteDatabase, mayMigrate: boolean): void {
   try {
-    own.exec(`delete from ${STEPS_TABLE} where false`);
+    own.exec(`delete from ${MIGRATIONS_TABLE} where false`);
   } catch (error) {
     if (!/no such table/.test((error as Error).message)) throw error;
-    if (mayMigrate) own.exec(createStepsTable(STEPS_TABLE));
+    if (mayMigrate) own.exec(createMigrationsTable(MIGRATIONS_TABLE));
   }
 }
 
@@ -140,9 +145,9 @@ export function makeTables(database: SqliteDatabase, file: string, isAlone: Lock
   const exec: Exec = (statement) =>
     void database.exec(statement.replace(BEFORE_NAME, (start) => `${start}${home}.`));
   const target = targetOf(file, pendingStatements(database, COMPATIBLE_MIGRATIONS));
-  const upgradeFrom = (step: number): readonly string[] => {
-    if (step > 0 && !isAlone()) throw usedByOlderProcess(database, file);
-    return target.upgradeFrom(step);
+  const upgradeFrom = (applied: number): readonly string[] => {
+    if (applied > 0 && !isAlone()) throw usedByOlderProcess(database, file);
+    return target.upgradeFrom(applied);
   };
   migrateSync({ ...target, upgradeFrom }, (text) => {
     if (text.startsWith("select")) return query(database, text);
@@ -202,7 +207,7 @@ function restoreCounts(database: SqliteDatabase): void {
 /** `compatible` has the statements of `COMPATIBLE_MIGRATIONS` that the tables lack. */
 function targetOf(file: string, compatible: readonly string[] = []): MigrationTarget {
   return sqliteTarget({
-    stepsTable: STEPS_TABLE,
+    migrationsTable: MIGRATIONS_TABLE,
     migrations: MIGRATIONS.map((migration) =>
       migration === lockOut ? { statements: [...compatible, ...lockOut.statements] } : migration,
     ),
@@ -210,7 +215,7 @@ function targetOf(file: string, compatible: readonly string[] = []): MigrationTa
       reason: `${file} was written by a newer release of @mesh/scheduler`,
       help: "install that release, or a newer one",
     },
-    inferStep: () => inferStep(file),
+    inferApplied: () => inferApplied(file),
   });
 }
 
@@ -219,14 +224,14 @@ function targetOf(file: string, compatible: readonly string[] = []): MigrationTa
  * views and indexes exist. A schema-only dump, or a test cleanup that empties every table, leaves
  * that state.
  */
-function* inferStep(file: string): Script<number> {
+function* inferApplied(file: string): Script<number> {
   const existing = new Set((yield "select name from sqlite_master").map((row) => row.name));
-  for (let step = MIGRATIONS.length; step > 0; step -= 1) {
-    const [before, expected] = [objectsAt(step - 1), objectsAt(step)];
+  for (let applied = MIGRATIONS.length; applied > 0; applied -= 1) {
+    const [before, expected] = [objectsAt(applied - 1), objectsAt(applied)];
     const found = expected.find((name) => existing.has(name) && !before.includes(name));
     if (found === undefined) continue;
     const missing = expected.filter((name) => !existing.has(name));
-    if (missing.length === 0) return step;
+    if (missing.length === 0) return applied;
     throw new StoreError(
       "failed",
       `the tables in ${file} are incomplete: mesh_steps is empty, but ${found} already exists`,
@@ -238,9 +243,9 @@ function* inferStep(file: string): Script<number> {
 }
 
 /** The names of the tables, views and indexes that exist after `step`. */
-function objectsAt(step: number): readonly string[] {
+function objectsAt(applied: number): readonly string[] {
   const names = new Set<string>();
-  for (const statement of MIGRATIONS.slice(0, step).flatMap(({ statements }) => statements)) {
+  for (const statement of MIGRATIONS.slice(0, applied).flatMap(({ statements }) => statements)) {
     const [, verb, name = ""] = CREATE_OR_DROP.exec(statement.trimStart()) ?? [];
     if (verb === "create") names.add(name);
     if (verb === "drop") names.delete(name);

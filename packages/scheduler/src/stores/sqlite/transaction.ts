@@ -116,11 +116,11 @@ export function isInTransaction(own: SqliteDatabase): boolean {
   }
 }
 
-/** Undoes all writes of `work` if it throws, whether or not a transaction is open. */
-export function atomically<T>(own: SqliteDatabase, work: () => T): T {
+/** Undoes all writes of `body` if it throws, whether or not a transaction is open. */
+export function atomically<T>(own: SqliteDatabase, body: () => T): T {
   own.exec("savepoint mesh_batch");
   try {
-    const result = work();
+    const result = body();
     own.exec("release mesh_batch");
     return result;
   } catch (error) {
@@ -168,7 +168,7 @@ const bindings = /* @__PURE__ */ new WeakSet<object>();
 const markers = /* @__PURE__ */ new WeakMap<SqliteDatabase, Marker[]>();
 
 /** Runs `call` at once. Its writes are refused once the current transaction has ended. */
-export async function bindCall<T>(
+export async function bindTransaction<T>(
   connection: SqliteDatabase,
   call: (transaction: unknown) => Promise<T>,
 ): Promise<T> {

@@ -2,13 +2,13 @@ import { EventEmitter } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it, onTestFinished, vi } from "vitest";
 import type { JobRecord } from "../../../src/model/records.ts";
-import { pooledCalls } from "../../../src/stores/postgres/calls.ts";
 import { databaseClock } from "../../../src/stores/postgres/clock.ts";
 import {
   connect,
   type PostgresClient,
   type PostgresPool,
 } from "../../../src/stores/postgres/pool.ts";
+import { pooledSessions } from "../../../src/stores/postgres/pooled-sessions.ts";
 import { internalOf } from "../../../src/stores/store.ts";
 import { postgresStore } from "../../support/internal-stores.ts";
 import { useVirtualTime } from "../../support/virtual-time.ts";
@@ -55,7 +55,10 @@ it("a connection that fails as it is checked out does not crash the process", as
 
 it("the database clock is followed, without the time spent waiting for a client", async () => {
   const busyPool = poolOf((_, checkOut) => setTimeout(checkOut, 300));
-  const clock = databaseClock(pooledCalls(busyPool, "mesh"), { isWorker: () => true, onStep() {} });
+  const clock = databaseClock(pooledSessions(busyPool, "mesh"), {
+    isWorker: () => true,
+    onJump() {},
+  });
   onTestFinished(clock.stop);
   expect(clock.now()).toBe(Date.now());
   await clock.start();

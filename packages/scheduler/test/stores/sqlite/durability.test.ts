@@ -45,8 +45,8 @@ it("recovery keeps what others have written since the log was deleted", async ()
 it("a transaction during which the log is deleted is stored once", async () => {
   const { file, store } = await withOneJob();
   let tries = 0;
-  await store.database?.transact(async (run) => {
-    await run("update mesh_jobs set id = id || '+'", []);
+  await store.database?.transact(async (exec) => {
+    await exec("update mesh_jobs set id = id || '+'", []);
     if (++tries === 1) loseLog(file);
   });
   expect(inOtherProcess(file)).toEqual(["before+"]);
@@ -94,8 +94,8 @@ it("writes are refused while the database is gone or replaced", async () => {
 
 it("a write during which the database is deleted is not acknowledged", async () => {
   const { file, store } = await withOneJob();
-  const written = store.database?.transact(async (run) => {
-    await run("delete from mesh_jobs", []);
+  const written = store.database?.transact(async (exec) => {
+    await exec("delete from mesh_jobs", []);
     rmSync(file);
   });
   await expect(written).rejects.toMatchObject({ code: "failed" });

@@ -108,8 +108,8 @@ it("a write that waits for the caller's transaction does not block the event loo
   onLockWait(() => own.exec("commit"));
   expect(await scheduler.enqueue({ work: "a" })).toMatchObject({ isNew: true });
   // SQLite's own wait is synchronous.
-  const rows = await store.database?.transact((run) =>
-    run("select * from pragma_busy_timeout", []),
+  const rows = await store.database?.transact((exec) =>
+    exec("select * from pragma_busy_timeout", []),
   );
   expect(rows?.[0]?.timeout).toBe(0);
 });

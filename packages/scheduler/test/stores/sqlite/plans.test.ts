@@ -61,7 +61,7 @@ it.each([
   ["countLeasesOfGroups", "leases_in_group"],
   ["leases", "leases"],
   ["expiredLeases", "leases"],
-  ["waitingHandlers", "queue"],
+  ["queuedHandlers", "queue"],
   ["predecessors", "debounced ordered queue ungrouped"],
   ["findByKey", "unique"],
   ["takeEnded", "awaited"],

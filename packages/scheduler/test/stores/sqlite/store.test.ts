@@ -79,8 +79,10 @@ it("a caller's connection returns plain rows, whatever its defaults are", async 
   const file = newFile();
   const store = sqliteStore(file, { now: () => 5 });
   await schedulerOn(store).enqueue("a");
-  const run = store.database?.within(connectionTo(file, { readBigInts: true, returnArrays: true }));
-  expect(await run?.("select created_at from mesh_jobs", [])).toEqual([{ created_at: 5 }]);
+  const exec = store.database?.within(
+    connectionTo(file, { readBigInts: true, returnArrays: true }),
+  );
+  expect(await exec?.("select created_at from mesh_jobs", [])).toEqual([{ created_at: 5 }]);
 });
 
 it("a reloaded module shares the file, warns, and leaves running Jobs alone", async () => {

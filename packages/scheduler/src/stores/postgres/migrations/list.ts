@@ -124,7 +124,7 @@ function migrationsOf(schema: string): readonly PostgresMigration[] {
 /** The migrations of the scheduler's tables in `schema`. */
 export const schedulerMigrations = (schema: string): PostgresMigrations & WithLargeTable => ({
   schema,
-  stepsTable: "steps",
+  migrationsTable: "steps",
   lockKey: `mesh:${schema}`,
   lockOrder: LOCK_ORDER,
   largeTable: "jobs",

@@ -63,7 +63,7 @@ export interface Repair {
 export interface PostgresMigrations {
   readonly schema: string;
   /** The table that records applied steps. */
-  readonly stepsTable: string;
+  readonly migrationsTable: string;
   /** Names the advisory lock that serializes migrations. All releases must use the same. */
   readonly lockKey: string;
   /** The wait for a table lock; `LOCK_MS` if absent. */
@@ -82,29 +82,31 @@ export interface PostgresMigrations {
  * index builds and backfills only if the large table is still small.
  */
 export function postgresTarget(set: PostgresMigrations): MigrationTarget {
-  const latestStep = set.migrations.length;
+  const latestMigration = set.migrations.length;
   return {
-    latestStep,
+    latestMigration,
     newer: set.newer,
-    *readStep() {
-      const [steps] = yield `select ${exists(set, set.stepsTable)} as present`;
+    *readApplied() {
+      const [steps] = yield `select ${exists(set, set.migrationsTable)} as present`;
       if (!steps?.present) return 0;
       const stale = set.migrations.flatMap(({ routines }, i) =>
         routines === undefined ? [] : `case when not (${routines.areCurrent}) then ${i} end`,
       );
-      const [row] = yield `select ${recordedStep(set)} as step,
-        least(${[latestStep, ...stale].join(", ")}) as current_step`;
-      const step = Number(row?.step);
-      return step > latestStep ? step : Math.min(step, Number(row?.current_step ?? step));
+      const [row] = yield `select ${lastApplied(set)} as step,
+        least(${[latestMigration, ...stale].join(", ")}) as current_step`;
+      const applied = Number(row?.step);
+      return applied > latestMigration
+        ? applied
+        : Math.min(applied, Number(row?.current_step ?? applied));
     },
     // The step is not passed on, because the statement reads it again under the migration lock.
-    upgradeFrom: () => [stepsStatement(set, "ifSmall")],
+    upgradeFrom: () => [upgradeStatement(set, "ifSmall")],
   };
 }
 
 /** One atomic statement that applies the missing steps and does all deferred work. */
 export const migrationStatement = (set: PostgresMigrations): string =>
-  stepsStatement(set, "always");
+  upgradeStatement(set, "always");
 
 /** The SQL call that takes the advisory lock which serializes migrations, until commit. */
 export const migrationLock = ({ lockKey }: PostgresMigrations): string =>
@@ -124,7 +126,7 @@ const REQUIRE_UTF8 = `if applied_step = 0 and current_setting('server_encoding')
  * Builds the `do` block that applies all missing steps. `finishes` says when it also does their
  * deferred work. The block restores the settings that it changes.
  */
-function stepsStatement(set: PostgresMigrations, finishes: "always" | "ifSmall"): string {
+function upgradeStatement(set: PostgresMigrations, finishes: "always" | "ifSmall"): string {
   const schema = quoteName(set.schema);
   const blocks = set.migrations.map((migration, i) => applyIfPending(set, migration, i + 1));
   if (set.repair !== undefined) blocks.push(`  ${set.repair.statement};`);
@@ -141,8 +143,8 @@ begin
   if not found and to_regnamespace('${schema}') is null then
     create schema ${schema};
   end if;
-  create table if not exists ${schema}.${set.stepsTable} (step int primary key);
-  applied_step := ${recordedStep(set)};
+  create table if not exists ${schema}.${set.migrationsTable} (step int primary key);
+  applied_step := ${lastApplied(set)};
   ${REQUIRE_UTF8};
   ${lockTables(pendingLocks(set), set.lockTimeoutMs)};
 ${blocks.join("\n")}
@@ -169,7 +171,7 @@ export function grantStatements(set: PostgresMigrations, role: string): readonly
   ];
   return [
     `grant usage on schema ${schema} to ${quoteName(role)}`,
-    grant("select on", set.stepsTable),
+    grant("select on", set.migrationsTable),
     ...grants.map(ifExists),
   ];
 }
@@ -212,12 +214,12 @@ export const tablesLockedBy = ({
 function pendingLocks(set: PostgresMigrations): readonly TableLock[] {
   const lockedBy = set.migrations.map(tablesLockedBy);
   return [...new Set([...(set.lockOrder ?? []), ...lockedBy.flat()])].flatMap((name) => {
-    const lastStep = lockedBy.findLastIndex((names) => names.includes(name)) + 1;
-    if (lastStep === 0) return [];
+    const lastMigration = lockedBy.findLastIndex((names) => names.includes(name)) + 1;
+    if (lastMigration === 0) return [];
     const stale = set.migrations.flatMap(({ routines }, i) =>
       routines !== undefined && lockedBy[i]?.includes(name) ? isStale(set, routines) : [],
     );
-    const when = [`applied_step < ${lastStep}`, ...stale].join(" or ");
+    const when = [`applied_step < ${lastMigration}`, ...stale].join(" or ");
     return { table: `${quoteName(set.schema)}.${name}`, when };
   });
 }
@@ -225,11 +227,11 @@ function pendingLocks(set: PostgresMigrations): readonly TableLock[] {
 function applyIfPending(
   set: PostgresMigrations,
   migration: PostgresMigration,
-  step: number,
+  applied: number,
 ): string {
   const schema = quoteName(set.schema);
-  const record = `insert into ${schema}.${set.stepsTable}
-      select generate_series(1, ${step}) except select step from ${schema}.${set.stepsTable}
+  const record = `insert into ${schema}.${set.migrationsTable}
+      select generate_series(1, ${applied}) except select step from ${schema}.${set.migrationsTable}
       on conflict do nothing`;
   const when = (condition: string, statements: readonly string[]): string =>
     `  if ${condition} then
@@ -239,7 +241,10 @@ function applyIfPending(
   const statements = hasLargeTable(set)
     ? immediateStatements(set, migration)
     : migration.statements;
-  const once = when(`applied_step < ${step}`, isCompatible ? statements : [...statements, record]);
+  const once = when(
+    `applied_step < ${applied}`,
+    isCompatible ? statements : [...statements, record],
+  );
   if (routines === undefined) return once;
   return `${once}\n${when(isStale(set, routines), routines.statements)}`;
 }
@@ -253,8 +258,8 @@ const isStale = ({ migrations }: PostgresMigrations, { areCurrent }: Routines): 
  * schema-only restore, and in a snapshot taken before the migration. Only the last marker matters,
  * so the others may be dropped.
  */
-function recordedStep(set: PostgresMigrations): string {
-  const recorded = `(select max(step) from ${quoteName(set.schema)}.${set.stepsTable})`;
+function lastApplied(set: PostgresMigrations): string {
+  const recorded = `(select max(step) from ${quoteName(set.schema)}.${set.migrationsTable})`;
   const marked = set.migrations.flatMap(({ marker }, i) =>
     marker === undefined ? [] : `case when ${exists(set, marker)} then ${i + 1} end`,
   );

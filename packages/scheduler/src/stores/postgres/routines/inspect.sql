@@ -1,7 +1,7 @@
 -- Step 1 of the claim: which queues have a due Job. It takes no lock and writes nothing, and is all
 -- that an idle worker runs.
 
--- Reads a queue's round-robin (the table turns): whether a ready group may have a waiting Job, and
+-- Reads a queue's round-robin (the table turns): whether a ready group may have a queued Job, and
 -- when the next blocked group becomes ready. A null from_seq means that no group is ready.
 create or replace function mesh.inspect_turns(
   asked mesh.queue_request, members text[], from_seq bigint, out facts mesh.turn_facts)

@@ -1,7 +1,7 @@
 -- Step 4 of the claim: which Jobs. The specification of their order is compareQueued in
 -- @mesh/concurrency. The Jobs without a group are the group ''.
 --
--- A waiting Job is in one of three lanes. Without a group, priority or debounce key it is in fifo,
+-- A queued Job is in one of three lanes. Without a group, priority or debounce key it is in fifo,
 -- ordered by due time. Any other is in delayed until it is due, and then in sorted, ordered by
 -- group and priority. So no scan passes the Jobs of tomorrow. The claim of an ordered queue moves
 -- Jobs out of fifo, because only the other lanes have an index in enqueue order.
@@ -208,7 +208,7 @@ begin
       (select reserved_until from fifo limit 1)));
 end $$;
 
--- Finds the waiting Job of a group that was enqueued first. free_at is when it may start, or null
+-- Finds the queued Job of a group that was enqueued first. free_at is when it may start, or null
 -- while it waits for its debounce key. The Jobs without a group have no head while one of them
 -- holds a lease, because count_group_room does not count those.
 create or replace function mesh.ordered_head(

@@ -1,6 +1,6 @@
 import { performance } from "node:perf_hooks";
 import { LostRaceError } from "../../errors/errors.ts";
-import type { Run } from "../database.ts";
+import type { Exec } from "../database.ts";
 import {
   IDLE_TIMEOUT,
   LOCK_TIMEOUT,
@@ -29,12 +29,12 @@ import { type Limiter, limiter, sleep } from "./waiting.ts";
  * Runs database calls on clients of the pool. A call is retried only after an error that proves
  * that it had no effect.
  */
-export interface Calls {
-  readonly run: Run;
-  withSession<T>(work: (session: Session) => Promise<T>, options?: CallOptions): Promise<T>;
+export interface PooledSessions {
+  readonly exec: Exec;
+  withSession<T>(body: (session: Session) => Promise<T>, options?: SessionOptions): Promise<T>;
 }
 
-interface CallOptions {
+interface SessionOptions {
   readonly timeouts?: Timeouts;
   /** False to reject at the first lock timeout. */
   readonly retriesLocks?: boolean;
@@ -74,11 +74,15 @@ const READ_ONLY_MS = 10_000;
 export const lockRetryMs = (pool: PostgresPool): number => (timeoutsOf(pool).responseMs * 2) / 3;
 
 /**
- * Builds the `Calls` of a pool. The calls of all stores together use at most half of its clients,
+ * Builds the `PooledSessions` of a pool. The calls of all stores together use at most half of its clients,
  * plus one for urgent calls. A call that waits on a lock returns its client after each short lock
  * timeout and queues again, so that the application and other calls get a turn.
  */
-export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ignore): Calls {
+export function pooledSessions(
+  pool: PostgresPool,
+  schema: string,
+  onReadOnly = ignore,
+): PooledSessions {
   const usage = sharedOn<Usage>(pool, "usage.1", () => ({
     limit: limiter(Math.max(1, Math.floor(sizeOf(pool) / 2))),
     urgentLimit: limiter(1),
@@ -100,7 +104,7 @@ export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ign
     if (performance.now() - at < lockRetryMs(pool)) return error;
     return full ?? noResponse(defaults.responseMs);
   };
-  const attempt = async <T>(work: (session: Session) => Promise<T>, timeouts: Timeouts) => {
+  const attempt = async <T>(body: (session: Session) => Promise<T>, timeouts: Timeouts) => {
     const client = await connect(pool);
     const session = sessionOn(client, timeouts, usage.canPrepare);
     // If the server ends an idle transaction between two statements, `pg` reports the reason only
@@ -110,7 +114,7 @@ export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ign
       if (sqlStateOf(error) === IDLE_TIMEOUT) idleTimeout = error;
     };
     client.on("error", onError);
-    checkouts.inCalls += 1;
+    checkouts.inSessions += 1;
     try {
       const startedAt = performance.now();
       // A timeout discards its client, and may mean a lost standby. So check for a stuck commit
@@ -119,20 +123,20 @@ export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ign
         await checkStandby(session, defaults.responseMs / 2);
         usage.standbyCheckedAt = startedAt;
       }
-      return await work(session);
+      return await body(session);
     } catch (error) {
       if (sqlStateOf(error) !== LOCK_TIMEOUT) throw idleTimeout ?? error;
-      const locked = await lockError(session.run, { schema, retryMs: lockRetryMs(pool) }, error);
+      const locked = await lockError(session.exec, { schema, retryMs: lockRetryMs(pool) }, error);
       usage.lastLock = { error: locked, at: performance.now() };
       throw locked;
     } finally {
-      checkouts.inCalls -= 1;
+      checkouts.inSessions -= 1;
       release(pool, client, session.isBroken());
       client.off("error", onError);
       client.off("error", ignore);
     }
   };
-  const withSession: Calls["withSession"] = async (work, options = {}) => {
+  const withSession: PooledSessions["withSession"] = async (body, options = {}) => {
     const { onLock, retriesLocks = true } = options;
     const { timeouts = onLock === undefined ? defaults : short } = options;
     const limit = options.isUrgent ? usage.urgentLimit : usage.limit;
@@ -143,7 +147,7 @@ export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ign
       if (isBlocked && !waitsLong) await sleep(LOCK_POLL_MS * Math.random());
       lockWaits.free -= Number(waitsLong);
       try {
-        const send = () => attempt(work, waitsLong ? defaults : timeouts);
+        const send = () => attempt(body, waitsLong ? defaults : timeouts);
         const queuedAt = performance.now();
         return await limit(send, defaults.responseMs, () => queueError(queuedAt));
       } catch (thrown) {
@@ -160,7 +164,7 @@ export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ign
   };
   return {
     withSession,
-    run: (text, values) => withSession((session) => session.run(text, values)),
+    exec: (text, values) => withSession((session) => session.exec(text, values)),
   };
 }
 
