@@ -9,7 +9,7 @@ import { sqlStore } from "./stores/sql/store.ts";
 import { sqliteInsertNew } from "./stores/sqlite/batch-writes.ts";
 import { commitMarks } from "./stores/sqlite/commit-marks.ts";
 import { pathOf, sqliteDatabase } from "./stores/sqlite/database.ts";
-import { builtInDriver, type SqliteDriver } from "./stores/sqlite/driver.ts";
+import { defaultDriver, type SqliteDriver } from "./stores/sqlite/driver.ts";
 import { sqliteExchange, sqliteGroupWaker } from "./stores/sqlite/exchange.ts";
 import { deleteIfExpired, sqliteExpiry } from "./stores/sqlite/expiry.ts";
 import { openFiles } from "./stores/sqlite/file.ts";
@@ -28,8 +28,8 @@ export interface SqliteOptions {
   /** The clock; `Date.now` by default. */
   readonly now?: (() => Instant) | undefined;
   /**
-   * The class with which your service opens the same file. By default it is the runtime's own:
-   * that of `node:sqlite`, or of `bun:sqlite` under Bun.
+   * The class with which your service opens the same file. By default it is the driver that the
+   * process has loaded, or else that of `node:sqlite`, or of `bun:sqlite` under Bun.
    */
   readonly driver?: SqliteDriver | undefined;
   /** True refuses a file that another process has open, and keeps others out. */
@@ -85,7 +85,7 @@ export async function lockSqlite(file: string): Promise<Pick<SqliteDatabase, "cl
   checkFile(file);
   const path = pathOf(file);
   if (openFiles().has(path)) throw usedByThisProcess(path);
-  return takeLock(builtInDriver(), path, "exclusive");
+  return takeLock(defaultDriver(), path, "exclusive");
 }
 
 function checkFile(file: unknown): void {

@@ -28,17 +28,6 @@ function killedAfter(program: string) {
 
 const ORDER = `own.exec("create table orders as select 'order' as id");`;
 
-it("a store uses node:sqlite by default, whichever package the process has loaded", () => {
-  const result = killedAfter(`await load("@photostructure/sqlite");
-    const scheduler = make();
-    await enqueue("a");
-    const own = new (await load("node:sqlite"))(file);
-    own.exec("begin immediate"); ${ORDER}
-    await enqueue("b", own);
-    own.exec("commit");`);
-  expect(result).toEqual({ printed: [], stored: ["a", "b", "order"] });
-});
-
 describe.each([
   ["node:sqlite", "@photostructure/sqlite"],
   ["@photostructure/sqlite", "node:sqlite"],
@@ -46,9 +35,9 @@ describe.each([
   const twoCopies = `const Own = await load("${name}");
     const scheduler = make(await load("${other}"));`;
 
-  it("shares the file with a store on its driver", () => {
+  it("shares its driver with the store by default", () => {
     const result = killedAfter(`const Own = await load("${name}");
-      const scheduler = make(Own);
+      const scheduler = make();
       await enqueue("a");
       const own = new Own(file);
       own.exec("begin immediate"); ${ORDER}
@@ -61,7 +50,7 @@ describe.each([
   it("keeps only the Jobs of synchronous transactions that commit", () => {
     const result = killedAfter(`const Own = await load("${name}");
       const own = new Own(file); ${ORDER}
-      const scheduler = make(Own);
+      const scheduler = make();
       own.exec("begin immediate");
       const calls = [enqueue("undone", own)];
       own.exec("rollback; begin immediate");

@@ -12,8 +12,8 @@ import { watchChanges } from "./changes.ts";
 import { untilFree } from "./commits.ts";
 import { SQLITE_DIALECT } from "./dialect.ts";
 import {
-  builtInDriver,
   checkedDriver,
+  defaultDriver,
   isSameCopy,
   type SqliteDriver,
   withScratch,
@@ -150,7 +150,7 @@ function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMod
   let chosen: SqliteDriver | undefined;
   let migrated: OpenFile | undefined;
   const driverFor = (path: string): SqliteDriver =>
-    given ? checkedDriver(given) : (openFiles().get(path)?.driver ?? builtInDriver());
+    given ? checkedDriver(given) : (openFiles().get(path)?.driver ?? defaultDriver());
   const opened = (): OpenFile => {
     if (file !== undefined) return file;
     throw new StoreError("notOpen", `${name} is not open`, "start the scheduler");

@@ -1,3 +1,5 @@
+import { createRequire } from "node:module";
+import { resolve } from "node:path";
 import { StoreError } from "../../errors/errors.ts";
 import { query, type SqliteDatabase } from "./statement.ts";
 
@@ -7,8 +9,30 @@ import { query, type SqliteDatabase } from "./statement.ts";
  */
 export type SqliteDriver = new (file: string) => SqliteDatabase;
 
+const PACKAGES = ["@photostructure/sqlite", "better-sqlite3"];
+
+/**
+ * Returns the driver that the process has already loaded, or else the runtime's own. Each driver
+ * contains its own copy of SQLite, and copies in one process ignore each other's locks.
+ */
+export function defaultDriver(): SqliteDriver {
+  const { moduleLoadList } = process as { moduleLoadList?: readonly string[] };
+  if (moduleLoadList?.includes("NativeModule sqlite")) return builtInDriver();
+  const files = Object.keys(createRequire(resolve("index.js")).cache);
+  for (const name of PACKAGES) {
+    const file = files.find((path) =>
+      path.replaceAll("\\", "/").includes(`/node_modules/${name}/`),
+    );
+    if (file === undefined) continue;
+    // Resolved from the loaded file, because several versions may be installed.
+    const module = createRequire(file)(name);
+    return checkedDriver(module.DatabaseSync ?? module);
+  }
+  return builtInDriver();
+}
+
 /** Returns the runtime's own driver: `bun:sqlite` under Bun, and `node:sqlite` elsewhere. */
-export function builtInDriver(): SqliteDriver {
+function builtInDriver(): SqliteDriver {
   const [name, className] =
     "Bun" in globalThis ? ["bun:sqlite", "Database"] : ["node:sqlite", "DatabaseSync"];
   // Jest and bundlers cannot resolve an import of a built-in module that exists only with a prefix.
