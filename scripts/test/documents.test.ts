@@ -8,7 +8,8 @@ import { root } from "./planted-tree.ts";
 
 describe("docs/internals/dependencies.md", () => {
   const page: string = readText(root, "docs/internals/dependencies.md");
-  const firstCells = page.match(/^\|[^|]*/gm)?.join("") ?? "";
+  const [table = ""] = page.split("\n## Versions");
+  const firstCells = table.match(/^\|[^|]*/gm)?.join("") ?? "";
   const listed = [...firstCells.matchAll(/`([^`]+)`/g)].map(([, name = ""]) => name);
   const manifests = [
     readManifest(root, ""),
