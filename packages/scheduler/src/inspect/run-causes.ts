@@ -129,7 +129,9 @@ function runOfDecision(
   return outcome === "create" && id ? [{ relation, id, at: isoText(lastAt) }] : [];
 }
 
-/** The runs whose Jobs show that they were active. A decision after their end does not list them. */
+/**
+ * The runs whose Jobs show that they were active. A decision after their end does not list them.
+ */
 const activeAt = (at: Instant, runs: readonly ListedRun[]): readonly ActiveRun[] =>
   runs.flatMap(({ row, job }) => {
     const { firstStartedAt = Infinity, endedAt = Infinity } = job ? summaryOf(job) : {};

@@ -92,7 +92,9 @@ function positionOf({
   throw typeError("invalidArgument", `${quote(cursor)} is not a cursor of this list: leave it out`);
 }
 
-/** The pause of all schedules in which occurrences of this row came due. Only the last is stored. */
+/**
+ * The pause of all schedules in which occurrences of this row came due. Only the last is stored.
+ */
 function pauseDuring(row: LedgerRecord, pause: Pause | undefined): HistoryRow["pause"] {
   if (pause === undefined || row.origin !== "schedule") return undefined;
   const { since, until } = pause;

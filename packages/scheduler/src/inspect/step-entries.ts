@@ -98,8 +98,8 @@ export function waitRowsOf(
 }
 
 /**
- * The delayed step, or the step's next try, for which a Job is suspended. Only a Job that is snoozed
- * and waits for no message or children costs a statement.
+ * The delayed step, or the step's next try, for which a Job is suspended. Only a Job that is
+ * snoozed and waits for no message or children costs a statement.
  */
 export async function awaitedStep(
   store: InternalStore,

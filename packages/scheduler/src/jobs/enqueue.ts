@@ -156,8 +156,8 @@ const SECONDS = /s(0[1-9]|[1-5]\d)$/;
 const STAMP = /(19[7-9]\d|2[01]\d\d)(\d\d)(\d\d)([01]\d|2[0-3])(\d\d)$/;
 
 /**
- * Whether the id has the form that schedules give to their runs: runs and enqueued Jobs share one id
- * space, so the Job would displace that run. An id that ends in a UUID or in seconds is left to
+ * Whether the id has the form that schedules give to their runs: runs and enqueued Jobs share one
+ * id space, so the Job would displace that run. An id that ends in a UUID or in seconds is left to
  * `checkNoOwner`.
  */
 const isReserved = (id: string): boolean =>

@@ -54,7 +54,7 @@ interface JobFields extends JobKey {
   readonly createdAt: Instant;
   /** When the next deadline of a pending or running Job passes. */
   readonly deadlineAt?: Instant | undefined;
-  /** When retention looks at a Job with a final status, and deletes it unless it is still needed. */
+  /** When retention deletes a Job with a final status, unless it is still needed. */
   readonly deleteAt?: Instant | undefined;
   /** Who claimed the current attempt, and when. */
   readonly worker?: string | undefined;

@@ -1,5 +1,5 @@
-// Workers with the same handlers work in shifts, so that the cost to the database follows the Jobs and
-// not the workers. Each announces whether it is available, and all keep the same sorted list of
+// Workers with the same handlers work in shifts, so that the cost to the database follows the Jobs
+// and not the workers. Each announces whether it is available, and all keep the same sorted list of
 // members. A notification's ticket, or the number of a time slot, is an index into that list.
 //
 // A shift is only a hint. A worker that is not a member acts on every notification, and the polls

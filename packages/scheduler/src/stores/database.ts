@@ -43,8 +43,8 @@ export interface Database extends Dialect {
    */
   grew(rows: number): void;
   /**
-   * Notifies every process, once what was written with `exec` is committed. It rejects only within a
-   * transaction, because a failed statement has then aborted that transaction.
+   * Notifies every process, once what was written with `exec` is committed. It rejects only within
+   * a transaction, because a failed statement has then aborted that transaction.
    */
   notify(topic: Topic, exec?: Exec, works?: readonly string[]): Promise<void>;
 }

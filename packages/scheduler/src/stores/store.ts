@@ -133,9 +133,9 @@ export interface InternalStore extends Store {
   /** The earliest `deadlineAt` or `deleteAt` of all Jobs, or only the earliest deadline. */
   nextWakeAt(only?: "deadlines"): Promise<Instant | undefined>;
   /**
-   * Deletes up to `limit` finished Jobs whose `deleteAt` has passed, as `saveJobs` would. If a Job's
-   * own TTL, or else the query's retention, keeps it longer, its `deleteAt` is postponed instead.
-   * With `lagMs`, the store acts as if the time were that much earlier.
+   * Deletes up to `limit` finished Jobs whose `deleteAt` has passed, as `saveJobs` would. If a
+   * Job's own TTL, or else the query's retention, keeps it longer, its `deleteAt` is postponed
+   * instead. With `lagMs`, the store acts as if the time were that much earlier.
    */
   deleteExpired(
     query: KeptJobs & { readonly limit: number; readonly lagMs?: number | undefined },

@@ -8,7 +8,7 @@ import type { PooledSessions } from "./pooled-sessions.ts";
 import type { Session } from "./session.ts";
 import { setTimerWithGrace } from "./waiting.ts";
 
-/** PooledSessions a function of `routines/operations.sql`, optionally with a shorter wait for locks. */
+/** Calls a function of `routines/operations.sql`, optionally with a shorter wait for locks. */
 export type CallOperation = (
   session: Session,
   name: "enqueue" | "enqueue_new" | "exchange",

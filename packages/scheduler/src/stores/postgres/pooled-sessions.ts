@@ -74,9 +74,9 @@ const READ_ONLY_MS = 10_000;
 export const lockRetryMs = (pool: PostgresPool): number => (timeoutsOf(pool).responseMs * 2) / 3;
 
 /**
- * Builds the `PooledSessions` of a pool. The calls of all stores together use at most half of its clients,
- * plus one for urgent calls. A call that waits on a lock returns its client after each short lock
- * timeout and queues again, so that the application and other calls get a turn.
+ * Builds the `PooledSessions` of a pool. The calls of all stores together use at most half of its
+ * clients, plus one for urgent calls. A call that waits on a lock returns its client after each
+ * short lock timeout and queues again, so that the application and other calls get a turn.
  */
 export function pooledSessions(
   pool: PostgresPool,

@@ -23,7 +23,8 @@ interface Guard {
   readonly connection: Connection;
   /**
    * The name of a transaction-local setting, and the random value (mark) that this call stores in
-   * it to recognize its transaction. Absent for a connection that did not come from `guardTransaction`.
+   * it to recognize its transaction. Absent for a connection that did not come from
+   * `guardTransaction`.
    */
   readonly mark?: readonly [setting: string, mark: string];
   /**
