@@ -365,17 +365,11 @@ export type AttemptEnding = TaskEnding & {
   readonly completion?: JobWrite | undefined;
 };
 
-/** An attempt, with the controller of its signal if the handler has read that. */
-interface Attempt {
-  readonly record: JobRecord;
-  readonly controller?: AbortController | undefined;
-}
-
 /**
  * Whether the handler has returned without seeing an abort. One that saw its signal aborted may
  * have returned without doing the work.
  */
-export const isWorkDone = ({ controller }: Attempt, { status }: TaskEnding): boolean =>
+export const isWorkDone = ({ controller }: { readonly controller?: AbortController | undefined }, { status }: TaskEnding): boolean =>
   status === "stopped" && !controller?.signal.aborted;
 
 /**
@@ -388,13 +382,13 @@ export const stateForSuccess = (record: JobRecord): WorkState =>
 
 /** The end of the current attempt, as an event of its Job. */
 export function endOf(
-  attempt: Attempt,
+  execution: { readonly record: JobRecord; readonly controller?: AbortController | undefined },
   { snoozeUntil: until, snooze, ...given }: AttemptEnding,
   at: Instant,
 ): PendingEvent {
   const { error, result, keepsPlace, refusals, completion, ...ending } = given;
-  const { record } = attempt;
-  const isDone = until === undefined && isWorkDone(attempt, ending);
+  const { record } = execution;
+  const isDone = until === undefined && isWorkDone(execution, ending);
   const state = isDone ? stateForSuccess(record) : readJob(record);
   const taskId = currentTask(state).id;
   const event: TransitionEvent =
