@@ -65,7 +65,7 @@ it.each(entries.flatMap((entry) => ["mts", "cts"].map((extension) => ({ entry, e
   ({ entry, extension }) => {
     const seen = new Set<string>();
     const problems: string[] = [];
-    for (let values = rootsOf(entry); values.length > 0; ) {
+    for (let values = rootsOf(entry); values.length > 0;) {
       const lines = values.map((value, index) => `export const value${index} = ${value};`);
       const source = [...lines, `import * as entry from "${entry}";`, ACCESSORS].join("\n");
       const { program, file, checker } = compile(source, extension);

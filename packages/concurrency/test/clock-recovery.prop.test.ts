@@ -29,7 +29,7 @@ interface Runner {
 
 function poll(runner: Runner, now: Instant, isBusy: boolean, keepsLedger: boolean): void {
   const active = isBusy ? [{ id: "busy", status: "running" } as const] : [];
-  for (let again = true; again; ) {
+  for (let again = true; again;) {
     const known = (keepsLedger ? runner.ledger : runner.memory) as readonly DecidedRow[];
     const { schedule: state, decided } = recoverClock(runner.state, { now, decided: known });
     const decision = decideSchedule(state, active, { now, decided });

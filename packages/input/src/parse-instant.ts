@@ -2,8 +2,7 @@ import { type Instant, isInstant } from "./instant.ts";
 
 /** An instant, or why the string is not one and how to fix it. */
 export type ParsedInstant =
-  | { readonly ok: true; readonly value: Instant }
-  | { readonly ok: false; readonly reason: string };
+  { readonly ok: true; readonly value: Instant } | { readonly ok: false; readonly reason: string };
 
 const MAX_LENGTH = 100;
 const MINUTE_MS = 60_000;

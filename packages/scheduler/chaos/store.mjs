@@ -76,7 +76,7 @@ const UP_MS = 30_000;
 /** The server answers, perhaps after it has recovered from a crash. */
 async function serverUp(url) {
   const pool = await openPool(url);
-  for (const until = Date.now() + UP_MS; ; ) {
+  for (const until = Date.now() + UP_MS; ;) {
     try {
       const { rows } = await pool.query("select pg_backend_pid() as pid");
       return { pool, pid: rows[0].pid };

@@ -141,7 +141,7 @@ export function createTestScheduler<W extends WorkByName>(
     end: Instant,
     isDone?: () => Promise<boolean>,
   ): Promise<void> => {
-    for (let next: Instant | undefined = now; next !== undefined && next <= end; ) {
+    for (let next: Instant | undefined = now; next !== undefined && next <= end;) {
       now = Math.max(now, next);
       // The pass deletes a Job with a TTL of 0, whose unread messages must be reported first.
       await followNotices(await ready());

@@ -8,7 +8,7 @@ export async function allSchedules(
   namespace?: string,
 ): Promise<readonly ScheduleView[]> {
   const all: ScheduleView[] = [];
-  for (let after: string | undefined; ; ) {
+  for (let after: string | undefined; ;) {
     const page = await client.schedules({ namespace, after, limit: PAGE });
     all.push(...page);
     const last = page.at(-1);

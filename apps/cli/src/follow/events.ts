@@ -56,7 +56,7 @@ export async function followEvents(
     readonly ask?: Ask;
   },
 ): Promise<void> {
-  for (let seen = after; !signal.aborted; ) {
+  for (let seen = after; !signal.aborted;) {
     const question = () => client.events({ after: seen, limit: page, waitSeconds: 20, signal });
     const events = await ask(question, signal).catch((error: unknown) => {
       if (signal.aborted) return [];

@@ -161,7 +161,7 @@ async function untilEnded(
   const { id, namespace, spec } = view.state.job;
   const notice = `job/${spec.name} has ended`;
   try {
-    for (let now = await ask(() => client.job(namespace, id), signal); ; ) {
+    for (let now = await ask(() => client.job(namespace, id), signal); ;) {
       const { job, tasks } = now.state;
       const last = tasks.at(-1);
       const isOver = last === undefined || isTerminalTask(last.actualStatus);

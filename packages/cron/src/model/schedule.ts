@@ -4,13 +4,7 @@ import type { CronExpression } from "./expression.ts";
  * A cron program whose syntax and semantics a schedule can use instead of the strict five fields.
  */
 export type CronDialect =
-  | "cron-parser"
-  | "vixie"
-  | "kubernetes"
-  | "quartz"
-  | "eventbridge"
-  | "cloudflare"
-  | "spring";
+  "cron-parser" | "vixie" | "kubernetes" | "quartz" | "eventbridge" | "cloudflare" | "spring";
 
 /** An expression, and the one day of each month to which it is restricted, if any. */
 export interface DayRule {

@@ -148,7 +148,7 @@ export function occurrencesBetween(
   return listUpTo(options?.limit ?? undefined, (limit) => {
     const count = limit > 0 ? limit : FALLBACK_LIMIT;
     const found: When[] = [];
-    for (let at = from; found.length + 1 <= count; ) {
+    for (let at = from; found.length + 1 <= count;) {
       at = nextInstant(bits, zone, isOnce, at, last);
       if (at > end) break;
       found.push(typeof after === "number" ? at : new Date(at));

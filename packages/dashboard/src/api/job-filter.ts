@@ -60,7 +60,9 @@ export function withQuery(
   return pairs.length === 0 ? path : `${path}?${new URLSearchParams(pairs)}`;
 }
 
-/** A group, a unique key and a parent belong to one namespace, which is `default` if none is given. */
+/**
+ * A group, a unique key and a parent belong to one namespace, which is `default` if none is given.
+ */
 export const impliedNamespace = ({ namespace, group, unique, parent }: JobFilter) =>
   namespace === undefined && (group ?? unique ?? parent) !== undefined ? "default" : undefined;
 

@@ -96,7 +96,9 @@ function describeChange(
 
 export const suspend = (rows: readonly Named[]): Action => ({
   name: `Pause ${subjectOf(rows)}`,
-  will: `No runs are scheduled until ${rows.length === 1 ? "it is" : "they are"} resumed. Active runs continue.`,
+  will:
+    `No runs are scheduled until ${rows.length === 1 ? "it is" : "they are"} resumed. ` +
+    "Active runs continue.",
   ...scopeOf(rows),
   async run(_, control) {
     const results = await postEach<Named, Changed>(rows, (row) => pathOf(row, "suspend"), control);

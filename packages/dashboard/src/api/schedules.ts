@@ -37,7 +37,7 @@ async function readAll(
   onPage: ((rows: readonly ScheduleRow[]) => void) | undefined,
 ): Promise<readonly ScheduleRow[]> {
   const all: ScheduleRow[] = [];
-  for (let after: string | undefined; ; ) {
+  for (let after: string | undefined; ;) {
     const path = withQuery("schedules", { limit: PAGE, after });
     const page = await get<readonly ScheduleRow[]>(path, signal);
     all.push(...page);

@@ -37,7 +37,9 @@ export const errorExcerpt = (error: string, search = ""): string =>
 /** The conditions whose message Mesh has written. */
 const OWN_TEXTS: readonly Attention["condition"][] = ["overdue", "noWorker", "behind", "blocked"];
 
-/** A card's message. Mesh's own becomes a sentence with local times; a Job's output is unchanged. */
+/**
+ * A card's message. Mesh's own becomes a sentence with local times; a Job's output is unchanged.
+ */
 export function attentionDetail(
   { kind, condition, message }: Pick<Attention, "kind" | "condition" | "message">,
   now: number,

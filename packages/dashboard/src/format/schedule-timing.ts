@@ -101,7 +101,7 @@ function upcomingMarks(times: Timetable, spec: Spec, span: Span, after: number):
   const stepMs = Math.ceil((span.to - span.from) / TIMELINE_STEPS);
   const marks: Drawn[] = [];
   const limit = Math.ceil(stepMs / MINUTE) * secondsOf(spec).length;
-  for (let firstAt = times.first(after, span.to); firstAt !== undefined; ) {
+  for (let firstAt = times.first(after, span.to); firstAt !== undefined;) {
     const lastAt = times.last(firstAt, Math.min(span.to, firstAt + stepMs - 1)) ?? firstAt;
     const further =
       spec.everySeconds === undefined

@@ -97,7 +97,7 @@ export function createHealth(context: HealthContext): Health {
       if (problem() === undefined) await checkStart.now();
     },
     async watch() {
-      for (await pause(clock, CHECK_MS, signal); !signal.aborted; ) {
+      for (await pause(clock, CHECK_MS, signal); !signal.aborted;) {
         await check();
         if (problems.start !== undefined && problems.engine === undefined) checkStart.ifDue();
         if (problems.disk === undefined && !signal.aborted) journal.reserveRoom();

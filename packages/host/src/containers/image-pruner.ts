@@ -95,7 +95,7 @@ async function watch(pruning: Pruning, isDiskFull: () => boolean): Promise<void>
   const { pruneImagesAfterSeconds: afterSeconds } = settings;
   if (afterSeconds === "never") return;
   let prunedAt = -Infinity;
-  for (await pause(clock, CHECK_MS, signal); !signal.aborted; ) {
+  for (await pause(clock, CHECK_MS, signal); !signal.aborted;) {
     const keepMs = Math.min(afterSeconds * 1000, isDiskFull() ? FULL_DISK_KEEP_MS : Infinity);
     if (clock.elapsed() - prunedAt >= Math.min(keepMs / 2, LONGEST_INTERVAL_MS)) {
       prunedAt = clock.elapsed();

@@ -167,7 +167,7 @@ function startReading(context: OutputsContext, source: Source, onRead: () => voi
     .follow(containerId, take, { from: position || undefined, signal })
     .then(() => undefined, messageOf);
   const timeOut = async ({ idleMs, remainingMs }: ReadLimits): Promise<string> => {
-    for (let seen: string | undefined; seen !== source.state.position; ) {
+    for (let seen: string | undefined; seen !== source.state.position;) {
       seen = source.state.position;
       const leftMs = remainingMs();
       if (leftMs > 0) await pause(clock, Math.min(idleMs, leftMs), signal);
@@ -294,7 +294,7 @@ function shorten({ start, end, cut }: Text, room: number): Text {
 /** The text in parts that each fit into a piece; `orEmpty` makes at least one. */
 function split(text: string, orEmpty = false): readonly string[] {
   const parts: string[] = [];
-  for (let from = 0; from < text.length; ) {
+  for (let from = 0; from < text.length;) {
     let part = text.slice(from, boundary(text, from + PIECE_BYTES));
     while (Buffer.byteLength(JSON.stringify(part)) > PIECE_BYTES) {
       part = part.slice(0, boundary(part, part.length * 0.75));

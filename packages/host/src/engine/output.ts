@@ -9,7 +9,7 @@ const HEADER_BYTES = 8;
  */
 export function demultiplex(raw: Buffer): string {
   const pieces: Buffer[] = [];
-  for (let at = 0; at + HEADER_BYTES <= raw.length; ) {
+  for (let at = 0; at + HEADER_BYTES <= raw.length;) {
     const stream = raw.readUInt8(at);
     if (stream > 2 || raw.readUIntBE(at + 1, 3) !== 0) return raw.toString("utf8");
     const length = raw.readUInt32BE(at + 4);

@@ -14,12 +14,7 @@ export interface InstalledSchedule {
 }
 
 export type StopReason =
-  | "removed"
-  | "replaced"
-  | "deadlineExceeded"
-  | "nodeLost"
-  | "agentStops"
-  | "cancelled";
+  "removed" | "replaced" | "deadlineExceeded" | "nodeLost" | "agentStops" | "cancelled";
 
 /** A container was sent its stop signal, and is to be killed at `killAt`. */
 export interface StopRecord {

@@ -217,16 +217,13 @@ function within(fd: number, name: string): string {
 
 function writeWhole(file: number, content: string): void {
   const bytes = Buffer.from(content, "utf8");
-  for (let at = 0; at < bytes.length; ) at += writeSync(file, bytes, at);
+  for (let at = 0; at < bytes.length;) at += writeSync(file, bytes, at);
 }
 
 const brand = Symbol.for("@mesh/host/PathError");
 
 export type PathErrorCode =
-  | "path.outside-root"
-  | "path.symlink"
-  | "path.not-regular"
-  | "path.mount";
+  "path.outside-root" | "path.symlink" | "path.not-regular" | "path.mount";
 
 /** Why a path on the host's disk is not touched; nothing was changed. */
 export class PathError extends Error {

@@ -168,7 +168,7 @@ async function keepUp(context: ServicesContext, watch: Watch, started: string): 
     let id = started;
     for (;;) {
       await untilEnd(context, watch, id);
-      for (let up = false; !up; ) {
+      for (let up = false; !up;) {
         await pause(clock, backoffMs(watch.failures), signal);
         signal.throwIfAborted();
         try {

@@ -29,7 +29,7 @@ export function followLinks(
   const searched: string[] = [];
   const names = given.split("/");
   let parts: string[] = [];
-  for (let links = 0; names.length > 0; ) {
+  for (let links = 0; names.length > 0;) {
     const name = names.shift() as string;
     if (name === "" || name === ".") continue;
     searched.push(`/${parts.join("/")}`);

@@ -218,7 +218,7 @@ async function followOutput(
   take: (printed: Printed) => void,
   { from, signal }: { readonly from?: string | undefined; readonly signal: AbortSignal },
 ): Promise<void> {
-  for (let at = Number(from ?? 0); ; ) {
+  for (let at = Number(from ?? 0); ;) {
     signal.throwIfAborted();
     const { state, output = "" } = world.containers.get(id) ?? {};
     const bytes = Buffer.from(output).subarray(at);

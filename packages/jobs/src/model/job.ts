@@ -9,25 +9,14 @@ export type JobStatus = "pending" | "running" | "succeeded" | "failed" | "cancel
 
 /** The status of a task. `stopped`, `failed` and `removed` are final. */
 export type TaskStatus =
-  | "pending"
-  | "assigned"
-  | "running"
-  | "healthy"
-  | "stopped"
-  | "failed"
-  | "removed";
+  "pending" | "assigned" | "running" | "healthy" | "stopped" | "failed" | "removed";
 
 /** Why a Job has failed. */
 export type JobReason = "backoffLimit" | "failurePolicy" | "deadlineExceeded";
 
 /** Why a task has failed, as far as it is known. */
 export type FailureReason =
-  | "nodeLost"
-  | "outOfMemory"
-  | "neverStarted"
-  | "deadlineExceeded"
-  | "engineError"
-  | "unknown";
+  "nodeLost" | "outOfMemory" | "neverStarted" | "deadlineExceeded" | "engineError" | "unknown";
 
 /** Everything that you store for a Job, as plain JSON. Read it back with `parseJobState`. */
 export interface JobState<S extends JobPolicy = JobSpec> {

@@ -33,8 +33,7 @@ export type NextRetry =
 
 /** What to do after a failure: retry and count it, retry and ignore it, or end the Job. */
 export type RetryDecision =
-  | { readonly retry: "counted" | "ignored" }
-  | { readonly retry: false; readonly reason: JobReason };
+  { readonly retry: "counted" | "ignored" } | { readonly retry: false; readonly reason: JobReason };
 
 /** What the rules of a failure policy look at. */
 type Failure = Pick<Task, "exitCode" | "failureReason">;

@@ -80,7 +80,7 @@ export function remoteJobs(database: SqlDatabase): RemoteJobs {
   ): Promise<readonly JobRecord[]> => {
     const found = new Map<string, JobRecord[]>();
     let open = works;
-    for (let share = 0, count = 0; open.length > 0 && count < limit; ) {
+    for (let share = 0, count = 0; open.length > 0 && count < limit;) {
       share += Math.ceil((limit - count) / open.length);
       const items = open.map((work) => ({ work }));
       const rows = await send(sql.lockDue, [{ columns: WORK, items }, now(), share]);

@@ -6,12 +6,7 @@ const CALL_ERROR = /* @__PURE__ */ Symbol.for("@mesh/scheduler/CallError");
 
 /** Why a call was refused. Codes are stable; messages are not. */
 export type CallErrorCode =
-  | "conflict"
-  | "invalidArgument"
-  | "invalidTransaction"
-  | "limitExceeded"
-  | "notFound"
-  | "timeout";
+  "conflict" | "invalidArgument" | "invalidTransaction" | "limitExceeded" | "notFound" | "timeout";
 
 /** The error with which the scheduler refused a call. Nothing was stored. */
 export interface CallError extends Error {

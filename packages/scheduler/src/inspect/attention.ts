@@ -19,7 +19,7 @@ import { runKeysOf } from "../model/schedule.ts";
 import { waitingSince } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { blockingOverrun, describeOverrun } from "../schedules/overrun.ts";
-import type { ListedRun, RunCount, Buckets } from "../stores/listing.ts";
+import type { Buckets, ListedRun, RunCount } from "../stores/listing.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { cached } from "./cache.ts";
 import { type DependentsOf, readDependents } from "./dependents.ts";

@@ -27,7 +27,7 @@ export async function scanMasked(
   const isHiddenMatch = (job: JobRecord): boolean =>
     hint !== undefined && !isUnsearched(job, query) && hasHint(job) && !hasHint(redactor.job(job));
   const records: JobRecord[] = [];
-  for (let part = query; ; ) {
+  for (let part = query; ;) {
     const found = await manage.scan(part);
     await redactor.prepare(found.records, "errors");
     const shown = found.records.filter((job) => !isHiddenMatch(job));

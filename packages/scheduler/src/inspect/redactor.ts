@@ -166,7 +166,7 @@ async function readSecrets(
       return quoted;
     });
   };
-  for (let keys = await read(records, true); keys.length > 0; ) {
+  for (let keys = await read(records, true); keys.length > 0;) {
     const unread = [...byKeyText(keys).values()].filter((key) => !holders.has(keyText(key)));
     keys = [];
     for (const batch of await loadableBatches(store, unread, BATCH))

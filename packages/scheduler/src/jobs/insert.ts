@@ -245,7 +245,7 @@ async function insertInRounds(
   const unresolved = (): readonly JobRecord[] => newJobs.filter((job) => !results.has(job));
   /** The keys of the Jobs that this call has created. */
   const own = new Set<string>();
-  for (let futileRounds = 0; results.size < newJobs.length; ) {
+  for (let futileRounds = 0; results.size < newJobs.length;) {
     const { size } = results;
     if (futileRounds === MAX_ROUNDS) {
       throw new StoreError(

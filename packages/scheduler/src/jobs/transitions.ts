@@ -369,8 +369,10 @@ export type AttemptEnding = TaskEnding & {
  * Whether the handler has returned without seeing an abort. One that saw its signal aborted may
  * have returned without doing the work.
  */
-export const isWorkDone = ({ controller }: { readonly controller?: AbortController | undefined }, { status }: TaskEnding): boolean =>
-  status === "stopped" && !controller?.signal.aborted;
+export const isWorkDone = (
+  { controller }: { readonly controller?: AbortController | undefined },
+  { status }: TaskEnding,
+): boolean => status === "stopped" && !controller?.signal.aborted;
 
 /**
  * The state that receives the success of a handler whose work is done. That success overrules the

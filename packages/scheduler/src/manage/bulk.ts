@@ -63,7 +63,7 @@ export async function deleteMatching(runtime: Runtime, given: BulkFilter): Promi
   const remove = deletingInParts(runtime, filter, spared);
   let count = await changeMatching(runtime, filter, "asc", remove);
   // A child with its parent's creation time may have come in an earlier batch than the parent.
-  for (let before = 0; count > before && spared.size > 0; ) {
+  for (let before = 0; count > before && spared.size > 0;) {
     before = count;
     for (const keys of await loadableBatches(runtime.store, [...spared.values()], BATCH)) {
       const jobs = await runtime.store.loadJobs(keys);

@@ -75,7 +75,7 @@ async function loadAncestors(
   };
   const isNew = (key: JobKey): boolean =>
     !ancestors.has(keyText(key)) && !counted?.has(keyText(key));
-  for (let below = records; ; ) {
+  for (let below = records; ;) {
     const keys = byKeyText(below.flatMap((job) => parentKeyOf(job) ?? []).filter(isNew));
     if (keys.size === 0) return find;
     const found = await store.loadJobs([...keys.values()], transaction);

@@ -136,8 +136,7 @@ export type WithWork<Fields, W> = { readonly work: W } & (W extends string
 
 /** A list or tuple of Jobs, before their inputs are checked. */
 export type AnyJobs<More = unknown> =
-  | readonly (Omit<EnqueuedJob, "work"> & More & { readonly work: Work })[]
-  | [];
+  readonly (Omit<EnqueuedJob, "work"> & More & { readonly work: Work })[] | [];
 
 /** What each of the Jobs must be. `Named` is the type of one whose `work` is a name. */
 export type ValidJobs<Jobs, Named = EnqueuedJob> = {

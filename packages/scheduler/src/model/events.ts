@@ -219,8 +219,7 @@ const VERBS = {
 } as const;
 
 export type RecordedOutcome =
-  | Outcome
-  | (Interval & { readonly outcome: "skip"; readonly reason: "excluded" });
+  Outcome | (Interval & { readonly outcome: "skip"; readonly reason: "excluded" });
 
 /** The outcomes of a decision, with its excluded dates as skips. */
 export function outcomesOf({ outcomes, excluded }: Decision): readonly RecordedOutcome[] {

@@ -75,7 +75,7 @@ async function cancelAll(
   load: () => Promise<readonly JobRecord[]>,
 ): Promise<void> {
   const { store } = runtime;
-  for (let idleRounds = 0; idleRounds < MAX_IDLE_ROUNDS; ) {
+  for (let idleRounds = 0; idleRounds < MAX_IDLE_ROUNDS;) {
     const waiting = await unlockedOf(store, (await load()).filter(isUnstartedRun));
     if (waiting.length === 0) return;
     const event = { type: "cancelRequested", at: store.now(), message: REMOVED_SCHEDULE } as const;

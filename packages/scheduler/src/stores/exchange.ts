@@ -105,13 +105,7 @@ export interface ReservedJob {
  * - `paused`: it is paused, or its rate limit holds back its due Jobs, until `nextAt`.
  */
 export type QueueState =
-  | "skipped"
-  | "backlog"
-  | "locked"
-  | "drained"
-  | "waiting"
-  | "full"
-  | "paused";
+  "skipped" | "backlog" | "locked" | "drained" | "waiting" | "full" | "paused";
 
 export interface QueueReport {
   readonly name: string;

@@ -52,13 +52,7 @@ const RATE_MARGIN = { fraction: 0.05, maxMs: 50 };
 const RATE_ROWS = 1_000;
 
 type FlowMethods =
-  | "handler"
-  | "promote"
-  | "countLeases"
-  | "pauses"
-  | "groupLimits"
-  | "starts"
-  | "addStarts";
+  "handler" | "promote" | "countLeases" | "pauses" | "groupLimits" | "starts" | "addStarts";
 
 /** What one exchange reads and writes for one queue, while other claims are excluded. */
 export interface QueueTransaction extends PickTransaction, Pick<FlowTransaction, FlowMethods> {

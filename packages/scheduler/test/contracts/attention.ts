@@ -316,7 +316,7 @@ export function attentionContract(name: string, make: () => Promise<StoreUnderTe
       await apply({ name: "b" });
       const all = await under.store.listSchedules({ limit: 1000 });
       const paged: string[] = [];
-      for (let after = all[0]; after !== undefined; ) {
+      for (let after = all[0]; after !== undefined;) {
         paged.push(after.uid);
         [after] = await under.store.listSchedules({ after, limit: 1 });
       }

@@ -174,7 +174,7 @@ it("after a clock that was ahead, a schedule continues at once, and nothing runs
   const pass = scheduleDecider(runtime);
   const at = async (time: string) => {
     clock.now = Date.parse(`2026-10-13T${time}Z`);
-    for (let next = clock.now; next <= clock.now; ) next = (await pass()) ?? Infinity;
+    for (let next = clock.now; next <= clock.now;) next = (await pass()) ?? Infinity;
   };
   for (const time of ["12:01:01", "12:02:01", "12:12:01", "12:13:01"]) await at(time);
   for (let minute = 3; minute < 20; minute += 1)

@@ -37,7 +37,7 @@ it("a normal run takes at most 1500 bytes, including its ledger row and evidence
   const runtime = runtimeOf({ store });
   for (let i = 0; i < 20; i += 1) await applySchedule(runtime, minutely(i), "default");
   const worker = virtualWorker(runtime, new Map([["report", () => (runs += 1)]]));
-  for (let next: number | undefined = now; next !== undefined && next <= START + 3_600_000; ) {
+  for (let next: number | undefined = now; next !== undefined && next <= START + 3_600_000;) {
     now = Math.max(now, next);
     next = await passOnce(runtime, worker);
   }

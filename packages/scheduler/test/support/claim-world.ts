@@ -149,7 +149,7 @@ export async function claimWorld(
   /** Exchanges while the store reports a backlog. Room may remain only if no Job can start. */
   async function fill(worker: ModelWorker, claim: Claim): Promise<void> {
     let passesLeft = 1 + Math.floor(groups.size / PASSED_GROUPS);
-    for (let next = claim; passesLeft >= 0; ) {
+    for (let next = claim; passesLeft >= 0;) {
       const { records, room, hasBacklog } = await exchange(worker, next);
       if (room.slots === 0 || (claim.ahead && room.ahead === 0)) return;
       if (!hasBacklog || groups.size < PASSED_GROUPS) {

@@ -106,7 +106,7 @@ export const BLOCKERS: Readonly<Record<string, Blocker>> = {
     limits: { concurrency: { perGroup: 1 } },
     async block({ enqueue, exchange }, groups) {
       await enqueue(groups.length, (i) => ({ work: "a", group: groups[i] }));
-      for (let left = groups.length; left > 0; ) left -= (await exchange(left, [])).jobs.length;
+      for (let left = groups.length; left > 0;) left -= (await exchange(left, [])).jobs.length;
       // Forgets the running Jobs, so that no later exchange ends them.
       await exchange(0, []);
     },

@@ -160,7 +160,7 @@ async function untilEmpty(
   const help = `it stays cordoned; ${lineFor(`uncordon ${name}`)} makes it schedulable`;
   let lastText = "";
   // Poll twice, because a task may have been in flight when the node was cordoned.
-  for (let empty = 0; empty < 2; ) {
+  for (let empty = 0; empty < 2;) {
     const tasks = await client.nodeTasks(name);
     empty = tasks.length === 0 ? empty + 1 : 0;
     const text = tasksText(tasks);

@@ -29,8 +29,7 @@ interface SimulateOptions extends GivenFiles {
 
 /** A step of the simulation, or the occurrences from `at` to `lastAt` on one excluded date. */
 type Step =
-  | SimulatedStep
-  | { readonly at: number; readonly step: "excluded"; readonly lastAt: number };
+  SimulatedStep | { readonly at: number; readonly step: "excluded"; readonly lastAt: number };
 
 /** `mesh simulate FILE`: what a schedule would do, decision by decision, without running it. */
 export function addSimulateCommand(program: Command, surroundings: Surroundings): void {

@@ -122,7 +122,7 @@ export async function pollLog(
     if (isUnchanged && newline !== undefined) pass(newline);
     return isUnchanged;
   };
-  for (let known: string | undefined; !signal.aborted; ) {
+  for (let known: string | undefined; !signal.aborted;) {
     bytesRead = 0;
     const last = LEAKS_ON_TAIL.test(version)
       ? undefined

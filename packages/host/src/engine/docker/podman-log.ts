@@ -47,7 +47,7 @@ export async function followLogFile(
 ): Promise<void> {
   let file = await openLog(path);
   try {
-    for (let readNew = recordReader(file, take, from); ; ) {
+    for (let readNew = recordReader(file, take, from); ;) {
       const hasEnded = exit.aborted;
       // Podman replaces a full log with an empty file.
       const [opened, current] = [await file.stat(), await stat(path).catch(() => undefined)];

@@ -12,7 +12,7 @@ export interface Entry {
 /** The content, owner and mode, or the link target, of a tar archive's first entry. */
 export function firstEntry(archive: Buffer): Entry {
   let extendedLink: string | undefined;
-  for (let at = 0; at + BLOCK_BYTES <= archive.length; ) {
+  for (let at = 0; at + BLOCK_BYTES <= archive.length;) {
     const field = (offset: number, length: number): string =>
       archive.toString("utf8", at + offset, at + offset + length).split("\0", 1)[0] ?? "";
     const octal = (offset: number, length: number): number =>

@@ -126,7 +126,7 @@ async function runAll(
   jobOf: (index: number) => EnqueuedJob,
 ): Promise<void> {
   await enqueueAll(scheduler, count, jobOf);
-  for (let left = count; left > 0; ) {
+  for (let left = count; left > 0;) {
     const { count: ran } = await scheduler.runDue({ concurrency: 500 });
     if (ran === 0) throw new Error(`${left} of ${count} seeded Jobs did not run`);
     left -= ran;

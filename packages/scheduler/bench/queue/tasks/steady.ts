@@ -54,7 +54,7 @@ export async function produceSteadily(assignment: Assignment<Steady>): Promise<S
   await produce(warmUp, task.warmUpSeconds);
   const cost = await measureCost(() => produce(window, task.windowSeconds));
   const backlog = jobs - tally.count();
-  for (let started = -1; tally.count() < jobs && tally.count() > started; ) {
+  for (let started = -1; tally.count() < jobs && tally.count() > started;) {
     started = tally.count();
     await Promise.race([tally.finished, sleep(START_TIMEOUT_MS)]);
   }

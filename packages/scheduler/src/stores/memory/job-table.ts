@@ -165,7 +165,7 @@ export const nextDelayedAt = (indexes: readonly WorkIndex[], now: Instant): Inst
 /** The due Jobs of a group, in start order. */
 export function* dueRows(index: WorkIndex, groupKey: string, now: Instant): Generator<Row> {
   const rows = index.groups.get(groupKey)?.byStart ?? [];
-  for (let i = 0; i < rows.length; ) {
+  for (let i = 0; i < rows.length;) {
     const row = rows[i] as Row;
     if (row.dueAt <= now) yield row;
     i = row.dueAt <= now ? i + 1 : countLeading(rows, (other) => other.priority >= row.priority);

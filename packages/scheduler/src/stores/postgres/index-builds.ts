@@ -22,8 +22,7 @@ import { lockTables } from "./migrations/table-lock.ts";
 
 /** What a migrating process does next: build an index, wait for another process, or stop. */
 export type BuildDecision =
-  | { readonly kind: "build"; readonly statement: string }
-  | { readonly kind: "wait" | "done" };
+  { readonly kind: "build"; readonly statement: string } | { readonly kind: "wait" | "done" };
 
 /**
  * How long other processes wait for a recorded index build to lock its table, before they take it

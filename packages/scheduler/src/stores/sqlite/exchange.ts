@@ -145,7 +145,7 @@ function pickOperations(
    */
   async function ownTurns({ works, isOrdered, limit }: Search): Promise<TurnPage> {
     const statements = ofGroups(isOrdered);
-    for (let marked = 0; ; ) {
+    for (let marked = 0; ;) {
       const size = limit + marked;
       const page = await select<TurnRow>(send, statements.ownTurns, named({ works, limit: size }));
       const groups = keysOf(page.filter(({ isForOthers }) => !isForOthers)).slice(0, limit);
