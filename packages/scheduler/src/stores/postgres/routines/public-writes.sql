@@ -6,60 +6,64 @@
 -- checked, and `place` is the Job's seq if it has drawn one.
 create or replace function mesh.add_job(job_namespace text, job_id text, job_work text,
   input jsonb, options jsonb, called_at bigint, place bigint, out id text, out work text)
-language plpgsql :pinned_plans as $$
+language plpgsql as $$
 #variable_conflict use_variable
 declare
   -- Null if no worker has declared the handler, so that the first one adds the defaults.
   defaults constant jsonb := (select coalesce(h.defaults, '{}')::jsonb - 'hasOnFailed'
     from mesh.handlers h where h.work = job_work and not h.is_queue_only);
-  spec jsonb := mesh.spec_of(options, coalesce(defaults, '{}'));
+  spec jsonb := coalesce(defaults, '{}') || '{"given": []}';
+  facts jsonb := case when defaults is not null then '{}'::jsonb
+    when options ? 'backoffLimit' then '{"awaitsDefaults": "exceptBackoffLimit"}'
+    else '{"awaitsDefaults": "all"}' end;
   created_at bigint := called_at;
-  delay_ms constant bigint := mesh.whole_ms(options -> 'delaySeconds');
-  start_at bigint := case when delay_ms > 0 then called_at + delay_ms
-    else (options -> 'startAt')::bigint end;
-  job_key text := options ->> 'unique';
-  group_key constant text := coalesce(mesh.group_key(job_namespace || '/' || (spec ->> 'group')), '');
-  priority constant int := coalesce((spec -> 'priority')::int, 0);
-  facts jsonb;
+  start_at bigint;
+  group_key text;
+  job_key text;
 begin
-  if spec -> 'activeDeadlineSeconds' = '0' or spec -> 'attemptDeadlineSeconds' = '0' then
-    -- As expiredStart in jobs/enqueue.ts.
-    spec := spec || '{"activeDeadlineSeconds": 1}' || case when spec -> 'attemptDeadlineSeconds' = '0'
-      then jsonb '{"attemptDeadlineSeconds": 1}' else '{}' end;
-    created_at := called_at - 1000;
-    start_at := called_at;
-    job_key := null;
-  elsif start_at > called_at and spec ? 'activeDeadlineSeconds' then
-    spec := spec || jsonb_build_object('activeDeadlineSeconds',
-      (spec -> 'activeDeadlineSeconds')::bigint + (start_at - called_at + 999) / 1000);
-  end if;
-  if options ->> 'id' ~ '-[0-9]{12}(s[0-9]{2})?$' then
-    spec := jsonb_set(spec, '{unchecked}',
-      coalesce(spec -> 'unchecked', '{}') || jsonb_build_object('id', job_id));
-    -- The Job fails at its start, and must not displace the schedule's run until then.
-    if exists (select from mesh.schedules s where s.namespace = job_namespace
-      and s.name = substring(job_id from :run_id_pattern))
-    then
-      job_id := mesh.new_id();
+  if options <> '{}' then
+    spec := mesh.spec_of(options, coalesce(defaults, '{}'));
+    start_at := coalesce(called_at + nullif(mesh.whole_ms(options -> 'delaySeconds'), 0),
+      (options -> 'startAt')::bigint);
+    if spec -> 'activeDeadlineSeconds' = '0' or spec -> 'attemptDeadlineSeconds' = '0' then
+      -- As expiredStart in jobs/enqueue.ts.
+      spec := spec || '{"activeDeadlineSeconds": 1}' || case spec -> 'attemptDeadlineSeconds'
+        when '0' then jsonb '{"attemptDeadlineSeconds": 1}' else '{}' end;
+      created_at := called_at - 1000;
+      start_at := called_at;
+      options := options - 'unique';
+    elsif start_at > called_at and spec ? 'activeDeadlineSeconds' then
+      spec := spec || jsonb_build_object('activeDeadlineSeconds',
+        (spec -> 'activeDeadlineSeconds')::bigint + (start_at - called_at + 999) / 1000);
     end if;
+    if options ->> 'id' ~ '-[0-9]{12}(s[0-9]{2})?$' then
+      spec := jsonb_set(spec, '{unchecked}',
+        coalesce(spec -> 'unchecked', '{}') || jsonb_build_object('id', job_id));
+      -- The Job fails at its start, and must not displace the schedule's run until then.
+      if exists (select from mesh.schedules s where s.namespace = job_namespace
+        and s.name = substring(job_id from :run_id_pattern))
+      then
+        job_id := mesh.new_id();
+      end if;
+    end if;
+    facts := facts || jsonb_strip_nulls(jsonb_build_object('startAt', start_at,
+      'unique', options -> 'unique', 'uid', case when options ? 'id' then mesh.new_id() end));
+    group_key := mesh.group_key(job_namespace || '/' || (options ->> 'group'));
+    job_key := mesh.unique_key(job_namespace, options ->> 'unique');
   end if;
-  spec := spec || jsonb_build_object('work', job_work)
-    || case when input is null then '{}' else jsonb_build_object('input', input) end;
-  facts := jsonb_strip_nulls(jsonb_build_object('startAt', start_at, 'unique', job_key,
-    'uid', case when options ? 'id' then mesh.new_id() end,
-    'awaitsDefaults', case when defaults is not null then null
-      when options ? 'backoffLimit' then 'exceptBackoffLimit' else 'all' end));
-  job_key := mesh.unique_key(job_namespace, job_key);
   -- The loop repeats if the Job that holds the id has expired, or the one with the key has ended.
   loop
     insert into mesh.jobs (namespace, id, version, work, status, spec, run, created_at, due_at,
       wake_at, lane, group_key, priority, unique_key, seq)
-    values (job_namespace, job_id, 1, job_work, 'pending', spec::text, nullif(facts, '{}')::text,
-      created_at, greatest(created_at, start_at),
+    values (job_namespace, job_id, 1, job_work, 'pending',
+      (spec || case when input is null then jsonb_build_object('work', job_work)
+        else jsonb_build_object('work', job_work, 'input', input) end)::text,
+      nullif(facts, '{}')::text, created_at, greatest(created_at, start_at),
       created_at + (spec -> 'activeDeadlineSeconds')::bigint * 1000,
-      case when group_key = '' and priority = 0 then 'fifo'
+      case when group_key is null and coalesce(spec -> 'priority', '0') = '0' then 'fifo'
         when start_at > created_at then 'delayed' else 'sorted' end,
-      group_key, priority, job_key, coalesce(place, nextval(:jobs_sequence)))
+      coalesce(group_key, ''), coalesce((spec -> 'priority')::int, 0), job_key,
+      coalesce(place, nextval(:jobs_sequence)))
     on conflict do nothing;
     if found then
       id := job_id;
@@ -68,13 +72,22 @@ begin
       return;
     end if;
     continue when mesh.remove_expired(job_namespace, job_id);
-    select j.id, j.work into id, work from mesh.jobs j
-    where j.namespace = job_namespace and j.id = job_id;
-    exit when found;
-    select j.id, j.work into id, work from mesh.jobs j
-    where j.work = job_work and j.unique_key = job_key and j.status in ('pending', 'running');
+    select * into id, work from mesh.existing_job(job_namespace, job_id, job_work, job_key);
     exit when found;
   end loop;
+end $$;
+
+-- The Job with this id, or else the unfinished one with this key.
+create or replace function mesh.existing_job(
+  job_namespace text, job_id text, job_work text, job_key text)
+returns table (id text, work text) language plpgsql :pinned_plans as $$
+begin
+  return query select j.id, j.work from mesh.jobs j
+    where j.namespace = job_namespace and j.id = job_id
+    union all
+    select j.id, j.work from mesh.jobs j
+    where j.work = job_work and j.unique_key = job_key and j.status in ('pending', 'running')
+    limit 1;
 end $$;
 
 -- The options of a Job's spec, over its handler's defaults. Durations are whole seconds, and 0 if
@@ -87,20 +100,19 @@ declare
   given jsonb := '[]';
   field text;
 begin
-  if options - '{id,namespace,startAt,delaySeconds,unique}'::text[] <> '{}' then
-    foreach field in array :defaulted_fields loop
-      continue when not options ? field;
-      given := given || to_jsonb(field);
-      if field in ('backoff', 'failurePolicy', 'countsLost') then
-        unchecked := unchecked || jsonb_build_object(field, options -> field);
-      else
-        spec := spec || jsonb_build_object(field, case when field not like '%Seconds%'
-          then options -> field
-          else to_jsonb(greatest((mesh.whole_ms(options -> field) + 999) / 1000,
-            (field like '%Deadline%' and options -> field > '0')::int)) end);
-      end if;
-    end loop;
-  end if;
+  foreach field in array :defaulted_fields loop
+    continue when not options ? field;
+    given := given || to_jsonb(field);
+    if field in ('backoff', 'failurePolicy', 'countsLost') then
+      unchecked := unchecked || jsonb_build_object(field, options -> field);
+    elsif field like '%Seconds%' then
+      spec := spec || jsonb_build_object(field, greatest(
+        (mesh.whole_ms(options -> field) + 999) / 1000,
+        (field like '%Deadline%' and options -> field > '0')::int));
+    else
+      spec := spec || jsonb_build_object(field, options -> field);
+    end if;
+  end loop;
   -- As overlapsOf in @mesh/jobs.
   if spec ? 'ttlSecondsAfterFinished' then
     defaults := defaults - 'ttlSecondsAfterSucceeded' - 'ttlSecondsAfterFailed';
@@ -193,10 +205,9 @@ end $$;
 
 -- The number in a notification, from which workers compute which of them acts, is the transaction's
 -- id. So the notifications of one transaction for one handler are equal, and PostgreSQL merges them.
-create or replace function mesh.notify_workers(work text) returns void language plpgsql as $$
-begin
-  perform pg_notify(:channel, format('jobs -.%s %s', pg_current_xact_id(), json_build_array(work)));
-end $$;
+create or replace function mesh.notify_workers(work text) returns void language sql as $$
+  select pg_notify(:channel, format('jobs -.%s %s', pg_current_xact_id(), json_build_array(work)))
+$$;
 
 -- The value with a string of its digits for each number that JavaScript would change: an integer
 -- beyond 2^53, and a decimal that is too large for a number.
