@@ -44,7 +44,7 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
   ),
   "repeated-id-needs-dependency": inScheduler(
     "jobs/insert",
-    "if (!repeated.has(request)) throw",
+    "if (!repeated.has(newJob)) throw",
     "throw",
   ),
   "expired-id-is-taken": inScheduler("jobs/insert", "hasExpired(runtime, job));", "false);"),

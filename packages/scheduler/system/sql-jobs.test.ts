@@ -50,6 +50,16 @@ describe("an invalid call", () => {
   });
 });
 
+it("a removed schedule reserves no id, and a search finds an input as lists show it", async () => {
+  const { enqueue, newWorker } = await sqlCallsFixture();
+  const web = newWorker();
+  await web.apply({ name: "report", schedule: "0 12 1 1 *", jobTemplate: { work: "mail" } });
+  await web.remove("report");
+  const id = await enqueue("mail", { n: 12345 }, { id: "report-210001011200s05" });
+  const { items } = await web.jobs({ search: '"n":12345' });
+  expect([id, items.length]).toEqual(["report-210001011200s05", 1]);
+});
+
 it("a Job from before its handler's first worker gets that worker's defaults", async () => {
   const { enqueue, newWorker } = await sqlCallsFixture();
   const backoff = { kind: "Constant", delaySeconds: 0 } as const;

@@ -256,7 +256,7 @@ export interface RescheduleOptions extends InNamespace {
   readonly priority?: number | undefined;
 }
 
-/** The scheduler's method for changing a waiting Job. */
+/** The scheduler's method for changing a queued Job. */
 export interface RescheduleCalls {
   /**
    * Changes a Job's start or priority, and keeps its id and keys. Returns false if it is running,

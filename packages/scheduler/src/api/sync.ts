@@ -39,7 +39,7 @@ export interface SyncCalls {
    * Applies the list and removes the owner's other schedules in the namespace, all or nothing.
    * A schedule that an earlier `sync` removed is restored with its history and checkpoint,
    * within `keepDays.ledger`; it runs what came due meanwhile only if that was at most 15 minutes.
-   * After that time, the waiting runs of a removed schedule are cancelled, as by `remove`.
+   * After that time, the unstarted runs of a removed schedule are cancelled, as by `remove`.
    * A schedule of another owner is refused until that owner syncs without
    * it. Unlike `apply`, it stores a new schedule whose `endAt` has passed, with a warning.
    */

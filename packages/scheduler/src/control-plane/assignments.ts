@@ -74,7 +74,6 @@ export function assignmentOperations(
       let overdue: readonly JobRecord[] = [];
       const assigned = await remote.place(query, (due) => {
         const now = store.now();
-        // The wake time of a waiting Job is its deadline.
         const isOverdue = ({ deadlineAt = Infinity }: JobRecord): boolean => deadlineAt <= now;
         overdue = due.filter(isOverdue);
         return choose(due.filter((job) => !isOverdue(job)));

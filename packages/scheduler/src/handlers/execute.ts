@@ -4,6 +4,7 @@ import type { AttemptEnding } from "../jobs/transitions.ts";
 import type { Handler, JobContext, Middleware, WorkDefinition } from "../model/handler.ts";
 import type { AnyHandler } from "../model/handler-context.ts";
 import { asMeshHandler } from "../model/handler-frame.ts";
+import { readJob } from "../model/job-state.ts";
 import { helpFor, isObservable } from "../model/lost-values.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { parseValue } from "../validation/schema.ts";
@@ -48,12 +49,12 @@ export function execute(handler: Handler, execution: Execution): void {
   );
 }
 
-/**
- * Fails the first attempt of an invalid Job from SQL. A retry runs it with its handler's defaults.
- */
+/** Fails an invalid Job from SQL. A manual retry runs it with its handler's defaults. */
 function checkSqlCall({ runtime, record, spec }: Execution): void {
   const reason = sqlCallProblem(record, spec);
-  if (reason === undefined || attemptNumber(record) > 1) return;
+  if (reason === undefined) return;
+  const isRetried = attemptNumber(record) > 1 && readJob(record).job.budget !== undefined;
+  if (isRetried) return;
   const { namespace, id: jobId, work } = record;
   const message = `the Job ${jobId} for ${work} from SQL cannot run: ${reason}`;
   const problem = { type: "job.problem", code: "requestRejected", reason, message } as const;

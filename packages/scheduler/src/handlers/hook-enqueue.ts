@@ -32,7 +32,7 @@ export function hookEnqueueCalls(context: HandlerContext): EnqueueCalls {
     const position = (counts.get(target) ?? 0) + 1;
     counts.set(target, position);
     const id = `${digestOf(context.idempotencyKey + target)}:${position}`;
-    // A debounced request takes no id.
+    // A debounced Job takes no id.
     return { job: job.debounce === undefined ? { ...job, id } : job, key: id };
   };
   return {

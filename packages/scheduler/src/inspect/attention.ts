@@ -96,7 +96,7 @@ async function findAttention(
     const when = { firstAt: at, lastAt: at, count: 1, countIsExact: true };
     return { kind: "problem", namespace, ...names, work: "", ...when, message: problem };
   });
-  // A control plane, which has no definitions, reports its own waiting Jobs.
+  // A control plane, which has no definitions, reports its own queued Jobs.
   const waiting = runtime.definitions && (await store.queuedWorks());
   const ofQueue = waiting
     ? [

@@ -270,7 +270,8 @@ export function parseQualifiedId(search: string): JobKey | undefined {
 
 /** The longest part that JSON does not escape and that every database lowercases alike. */
 function hintOf(search: string): string | undefined {
-  const parts = search.replaceAll('": ', '"').match(/[\w .:@/-]+/g) ?? [];
+  // After a key, PostgreSQL writes a space that JavaScript does not.
+  const parts = search.replace(/": ?/g, '"').match(/[\w .:@/-]+/g) ?? [];
   return parts.sort((a, b) => b.length - a.length)[0]?.toLowerCase();
 }
 

@@ -19,7 +19,7 @@ const MAX_DEPTH = 32;
 
 const UNSUPPORTED = {
   after: "call children again after the Jobs that it needs",
-  debounce: "a later request would replace it, so use enqueue",
+  debounce: "a later Job would replace it, so use enqueue",
 } as const;
 
 /** The default id of a child, derived from its call and its index in the list. */

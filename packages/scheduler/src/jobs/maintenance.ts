@@ -165,7 +165,7 @@ async function passRetention(runtime: Runtime, lagMs: number): Promise<Retention
   return page.hasMore ? "more" : sweepRetention(runtime);
 }
 
-/** Applies the deadline or the expiry of each Job, or corrects its wake time. */
+/** Applies the deadline or the expiry of each Job, or corrects its `deadlineAt` or `deleteAt`. */
 export async function wakeJobs(runtime: Runtime, due: readonly JobRecord[]): Promise<void> {
   const { store } = runtime;
   const now = store.now();

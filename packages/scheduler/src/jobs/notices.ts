@@ -56,7 +56,7 @@ async function followBatch(runtime: Runtime, notices: readonly Notice[]): Promis
   let hasMore = wakeUps.length > 0;
   const reserved: Orphans[] = [];
   for (const [key, parent] of byKeyText(notices.filter(({ cause }) => cause === "ended"))) {
-    const orphans = await listOrphans(store, parent, sparedSessions(jobs.get(key)));
+    const orphans = await listOrphans(store, parent, sparedPrefix(jobs.get(key)));
     if (orphans.areReserved) reserved.push(orphans);
     const progress = orphans.areReserved ? "more" : await cancelOrphans(runtime, orphans);
     if (progress !== "done") open.add(key);
@@ -114,7 +114,7 @@ export async function isWaitOver(
 /** A page of the unfinished children of a Job that has ended. */
 interface Orphans {
   readonly parent: JobKey;
-  /** The result of `sparedSessions` when the page was read. */
+  /** The result of `sparedPrefix` when the page was read. */
   readonly spared: string;
   readonly unfinished: readonly JobRecord[];
   /** Only reserved children are left. A worker may run them while they are stored as pending. */
@@ -156,7 +156,7 @@ async function cancelOrphans(
   const children = await unlockedOf(store, unfinished);
   if (children.length === 0) return "locked";
   // Read the parent again: a manual retry may have reopened it and these children meanwhile.
-  if (sparedSessions((await store.loadJobs([parent]))[0]) !== spared) return "more";
+  if (sparedPrefix((await store.loadJobs([parent]))[0]) !== spared) return "more";
   const message = `its parent ${parent.id} has ended`;
   const event = { type: "cancelRequested", at: store.now(), message } as const;
   const read = await readJobs(runtime, children, (job) => ({ ...job, version: job.version + 1 }));
@@ -169,5 +169,5 @@ async function cancelOrphans(
  * The id prefix of the `children` calls whose Jobs must not be cancelled. It matches no call unless
  * the parent is active again, after a manual retry or as a new Job with the same id.
  */
-const sparedSessions = (job: JobRecord | undefined): string =>
+const sparedPrefix = (job: JobRecord | undefined): string =>
   job === undefined || isTerminalJob(job.status as JobStatus) ? NO_CALL : callPrefixOf(job);

@@ -72,14 +72,14 @@ export const LOCKED_POLL_MS = 1_000;
 
 export interface Resolver extends Loop {
   /**
-   * Reports a change that may need a pass. If workers take turns, the pass waits for this worker's
-   * next poll, and otherwise it starts at once.
+   * Reports a change that may need a pass. If workers work in shifts, the pass waits for this
+   * worker's next poll, and otherwise it starts at once.
    */
   noteChange(): void;
 }
 
 /**
- * Starts a loop that runs `resolveDependencies` when woken. If workers take turns (a rotation),
+ * Starts a loop that runs `resolveDependencies` when woken. If workers work in shifts (a rotation),
  * notifications wake it, and other changes wait for this worker's next poll. Otherwise each change
  * wakes it. `onProgress` tells a worker without notifications that Jobs may have become due.
  */

@@ -75,7 +75,7 @@ export async function deleteMatching(runtime: Runtime, given: BulkFilter): Promi
   return count;
 }
 
-/** Cancels waiting Jobs first and from the back, so that no cancellation lets another one start. */
+/** Cancels queued Jobs first and from the back, so that no cancellation lets another one start. */
 export async function cancelMatching(runtime: Runtime, given: BulkFilter): Promise<number> {
   const filter = await resolveFilter(runtime, given);
   const passes = filter.status ? [filter.status] : (["pending", "running"] as const);

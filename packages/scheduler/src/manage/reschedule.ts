@@ -14,7 +14,7 @@ import { oneStart, type StartOptions, startAtOf } from "../validation/durations.
 import { check } from "../validation/input.ts";
 import { MAX_ROUNDS } from "./rewrite.ts";
 
-/** Changes the start or the priority of a waiting Job. Returns false for any other Job. */
+/** Changes the start or the priority of a queued Job. Returns false for any other Job. */
 export async function reschedule(
   store: InternalStore,
   key: JobKey,

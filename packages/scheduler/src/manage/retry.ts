@@ -212,7 +212,7 @@ async function saveJobs(
   }
 }
 
-/** A newer request for a debounce key may also have come, and started. */
+/** A newer Job for a debounce key may also have come, and started. */
 async function saveWithKeys(
   tx: FlowTransaction,
   writes: readonly JobWrite[],

@@ -52,15 +52,15 @@ export interface EnqueuedJob extends Omit<JobPolicy, "name"> {
    */
   readonly unique?: string | undefined;
   /**
-   * Replaces the waiting Job of this handler with the same key, and postpones it. It cannot be
+   * Replaces the queued Job of this handler with the same key, and postpones it. It cannot be
    * combined with `id`, `unique`, `after`, `startAt` or `delaySeconds`. In a transaction, it keeps
-   * the waiting Job from starting until that transaction ends.
+   * the queued Job from starting until that transaction ends.
    */
   readonly debounce?: Debounce | undefined;
   /**
    * The ids of up to 1000 existing Jobs of this namespace that must succeed first. Until then, the
    * Job's deadline does not run, and it does not hold back an `ordered` group. An expired id that
-   * the call reuses means the new Job. A request that repeats an `id` or `unique` key returns the
+   * the call reuses means the new Job. A Job that repeats an `id` or `unique` key returns the
    * existing Job, even if these have been deleted since.
    */
   readonly after?: readonly string[] | undefined;

@@ -59,7 +59,7 @@ export function stateOf(record: Pick<ScheduleRecord, "state">): ScheduleState {
 export const REMOVED_SCHEDULE = "its schedule was removed";
 
 /**
- * From when a schedule's waiting runs are cancelled: from its removal, and never if it has none.
+ * From when a schedule's unstarted runs are cancelled: from its removal, and never if it has none.
  * A removal by `sync` may come from an old replica during a deploy, so it first has time to be
  * undone. A fleet's prune also has an owner, but its runtime has no handlers' definitions.
  */

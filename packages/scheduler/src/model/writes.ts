@@ -132,7 +132,7 @@ export function advanceByAll(
 }
 
 /**
- * With a TTL of 0, one transition both ends a waiting Job at its deadline and removes it. The end
+ * With a TTL of 0, one transition both ends a queued Job at its deadline and removes it. The end
  * is stored first here, so that events and the ledger report it.
  */
 function transitionKeepingEnd(state: WorkState, event: TransitionEvent): Transition<WorkSpec> {

@@ -32,7 +32,7 @@ export interface QueueView {
   };
   /** The number of its failed Jobs that are still retained. Absent if there are none. */
   readonly failed?: number;
-  /** Whether a sample has decided how the waiting Jobs divide. Their total is exact. */
+  /** Whether a sample has decided how the queued Jobs divide. Their total is exact. */
   readonly isEstimate: boolean;
 }
 

@@ -355,7 +355,9 @@ function readable(record: ScheduleRecord): ScheduleState | undefined {
   }
 }
 
-/** With a `transaction`, its waiting runs are cancelled by the decision that follows the commit. */
+/**
+ * With a `transaction`, its unstarted runs are cancelled by the decision that follows the commit.
+ */
 export async function removeSchedule(
   runtime: Runtime,
   key: ScheduleKey,

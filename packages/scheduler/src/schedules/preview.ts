@@ -24,7 +24,7 @@ export interface SchedulePreview {
   readonly held?: Interval | undefined;
   /** Those that will not run. */
   readonly dropped?: Interval | undefined;
-  /** The active and waiting runs that are stopped. */
+  /** The active and unstarted runs that are stopped. */
   readonly stopRunIds: readonly string[];
   readonly isPaused: boolean;
 }

@@ -28,7 +28,7 @@ export function removalOf(
   return { ...record, deletedAt: now, wakeAt, waitsForRun: false };
 }
 
-/** Cancels the waiting runs of a stored schedule, if it is removed and their time has come. */
+/** Cancels the unstarted runs of a stored schedule, if it is removed and their time has come. */
 export async function cancelUnstartedRuns(runtime: Runtime, record: ScheduleRecord): Promise<void> {
   const { store } = runtime;
   if (store.now() < cancelsRunsAt(record, runtime)) return;
@@ -49,7 +49,7 @@ export function isUnstartedRun(run: JobRecord): boolean {
 }
 
 /**
- * Until its waiting runs are cancelled, a removed schedule still gives them their turns. It is
+ * Until its unstarted runs are cancelled, a removed schedule still gives them their turns. It is
  * deleted when its ledger expires.
  */
 export function decideRemoved(runtime: Runtime, facts: ScheduleFacts): ScheduleChange {
@@ -69,7 +69,7 @@ export function decideRemoved(runtime: Runtime, facts: ScheduleFacts): ScheduleC
   return { record: { ...wakingAt(expiresAt), blockedBy: undefined }, isRemoved: expiresAt <= now };
 }
 
-/** Cancels the waiting runs from `load` until none is left. One that starts is spared. */
+/** Cancels the unstarted runs from `load` until none is left. One that starts is spared. */
 async function cancelAll(
   runtime: Runtime,
   load: () => Promise<readonly JobRecord[]>,

@@ -34,7 +34,7 @@ export interface Database extends Dialect {
   forEnqueue?(isOneCall: boolean): Pick<Database, "exec" | "transact">;
   /** Sends independent statements and then notifications, in a transaction. */
   sendAll(exec: Exec, statements: readonly Statement[], topics: readonly Topic[]): Promise<void>;
-  /** Returns a `Exec` that sends its statements in the caller's transaction. */
+  /** Returns an `Exec` that sends its statements in the caller's transaction. */
   within(transaction: unknown): Exec;
   onNews(listener: NewsListener): () => void;
   readonly onWarning?: ((listener: (warning: StoreWarning) => void) => () => void) | undefined;

@@ -53,7 +53,7 @@ export const worksOf = (jobs: readonly JobRecord[]): readonly string[] => [
  */
 export function notificationsOf(writes: readonly JobWrite[]): readonly Topic[] {
   const topics: Topic[] = [];
-  // Ending a waiting Job notifies too, because it may have been blocking an ordered group.
+  // Ending a queued Job notifies too, because it may have been blocking an ordered group.
   if (
     writes.some(
       ({ before, next, followUp }) =>

@@ -166,7 +166,7 @@ export async function releaseClaims(
   return written.length === executions.length;
 }
 
-type Facts = Pick<ActiveExecution, "ending" | "stored" | "abortReason" | "abortCauses">;
+type EndedExecution = Pick<ActiveExecution, "ending" | "stored" | "abortReason" | "abortCauses">;
 
 const DEADLINE = { type: "deadlineExceeded", message: "its deadline has passed" };
 const LEASE_LOST = { type: "leaseLost", message: "its lease was lost" };
@@ -180,7 +180,7 @@ export function attemptResultOf({
   stored,
   abortReason,
   abortCauses,
-}: Facts): AttemptResult {
+}: EndedExecution): AttemptResult {
   const cause = (abortReason as { code?: string } | undefined)?.code;
   if (stored?.status === "succeeded") return { outcome: "succeeded" };
   if (stored?.status === "cancelled" || cause === "cancelled") return { outcome: "cancelled" };

@@ -41,6 +41,14 @@ it("the migration makes the stored calls in their order, and refuses none", asyn
   ]);
 });
 
+it("the migration of a logical replica leaves the stored calls to its publisher", async () => {
+  const { admin, schema, sql, enqueue, count } = await releasedFixture();
+  await enqueue("mail", 1);
+  await sql("insert into pg_subscription_rel values (1, 'mesh.requests'::regclass, 'r')");
+  await migrate(admin, { schema });
+  expect([await count("requests"), await count("jobs")]).toEqual([1, 0]);
+});
+
 it("a call that waits for the migration becomes a Job", async () => {
   const { schema, sql, enqueue, count, begin, newWorker, inputs } = await releasedFixture();
   const migration = await begin();

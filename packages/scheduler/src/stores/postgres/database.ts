@@ -43,7 +43,7 @@ export function postgresDatabase(
   const notifier = notifications({ pool, listen, schema, sessions, warn });
   const clock = databaseClock(sessions, {
     isWorker: notifier.hasListeners,
-    // After a clock step, all timers are wrong, so wake the loops. The pass over schedules also
+    // After a clock jump, all timers are wrong, so wake the loops. The pass over schedules also
     // repairs the Jobs that a backward step has postponed.
     onJump() {
       for (const topic of ["schedules", "jobs"] as const) void notifier.notify(topic, undefined);

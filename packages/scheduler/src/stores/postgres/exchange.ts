@@ -39,7 +39,7 @@ const RESULT_LOCK_MS = 100;
 /**
  * A due time from which claims start to scan a queue's index. While an old snapshot prevents
  * vacuuming, a claim must skip the dead entry of every Job that has ended since. After such a slow
- * claim, the worker starts near the first waiting Job for one second. Without this, ten minutes at
+ * claim, the worker starts near the first queued Job for one second. Without this, ten minutes at
  * 100 Jobs a second raise the median wait to 640 ms.
  */
 interface Bookmark {
@@ -50,7 +50,7 @@ interface Bookmark {
 const MANY_ROWS = 5_000;
 const BOOKMARK_MS = 1_000;
 /**
- * How far before the first waiting Job a bookmarked scan starts. A Job that appears with an even
+ * How far before the first queued Job a bookmarked scan starts. A Job that appears with an even
  * earlier due time, as from a long transaction, is found only once the bookmark expires.
  */
 const BOOKMARK_MARGIN_MS = 5_000;

@@ -80,7 +80,7 @@ export async function guardTransaction<T>(
   return result;
 }
 
-/** Returns a `Exec` for a caller's transaction. */
+/** Returns an `Exec` for a caller's transaction. */
 export function within(transaction: unknown): CallerExec {
   const guard = guards.get(transaction as object) ?? { connection: connectionOf(transaction) };
   const exec: Exec = (text, values) => execGuarded(guard, [text, values.map(asParameter)]);

@@ -43,8 +43,6 @@ export interface Scan {
 export interface QueueSql {
   /** An SQL condition: `column` names the queue or one of its handlers. */
   has(column: string, queue: string): string;
-  /** A PostgreSQL array expression with the names of the queue's handlers. */
-  array(queue: string): string;
   /** An SQL expression for the minimum of the scalar `query` over the queue's handlers. */
   least(queue: string, query: (work: string) => string): string;
   /** The query for `scan`, from its `from` clause on. The caller adds the select list. */
@@ -62,13 +60,11 @@ export function queueSql(dialect: SqlDialect): Readonly<Record<"single" | "share
   return {
     single: {
       has: (column, queue) => `${column} = ${queue}`,
-      array: (queue) => `array[${queue}]`,
       least: (queue, query) => `(${query(queue)})`,
       first: (scan) => scanOf(`= ${scan.queue}`, scan),
     },
     shared: {
       has: (column, queue) => `${column} in (${members(queue)})`,
-      array: (queue) => `array(${members(queue)})`,
       least: (queue, query) =>
         `(select min((${query("member.name")})) from (${members(queue)}) member)`,
       first(scan) {

@@ -89,7 +89,7 @@ export function clockRecovery(
   };
 
   /**
-   * Moves delays, reservations, leases and worker heartbeats back. It reads every waiting Job, so
+   * Moves delays, reservations, leases and worker heartbeats back. It reads every queued Job, so
    * it runs only when there is evidence of a clock jump.
    */
   const rewindWaits = async (): Promise<void> => {
@@ -221,7 +221,7 @@ function clockStatements({ table, skipLocked }: SqlDialect) {
       where since = until_at and until_at > $2`,
 
     /**
-     * Lists a page of waiting Jobs whose due time comes from a delay, not from `startAt`. $1 is the
+     * Lists a page of queued Jobs whose due time comes from a delay, not from `startAt`. $1 is the
      * handler, $2 the lane, and $3 to $5 the position of the previous page's last Job.
      */
     listDelayed: `select ${LISTED_COLUMNS}

@@ -100,7 +100,7 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
         }
         await on(sql.keepAwaited, ended);
         // Delete the succeeded edges of Jobs that wait for more. Otherwise each success would make
-        // the caller of `settle` read all edges of the waiting Job.
+        // the caller of `settle` read all edges of the blocked Job.
         await send(sql.forgetPartial, [EDGES]);
         const settled = await select<Edge>(send, sql.settled, [limit]);
         return { settled, hasMore: hasMore || ended.length === limit, hasNotices };

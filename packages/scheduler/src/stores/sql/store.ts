@@ -49,7 +49,7 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): SqlStore {
     database,
     async open() {
       users += 1;
-      // Discard any clock step seen so far: until it is open, a database may report this machine's
+      // Discard any clock jump seen so far: until it is open, a database may report this machine's
       // time instead of its own.
       opened ??= closed.then(database.open).then(() => void clock.takeJumpMs());
       await opened.catch(async (error: unknown) => {

@@ -41,9 +41,10 @@ begin
         coalesce(spec -> 'unchecked', '{}') || jsonb_build_object('id', job_id));
       -- The Job fails at its start, and must not displace the schedule's run until then.
       if exists (select from mesh.schedules s where s.namespace = job_namespace
-        and s.name = substring(job_id from :run_id_pattern))
+        and s.name = substring(job_id from :run_id_pattern) and s.deleted_at is null)
       then
         job_id := mesh.new_id();
+        options := options - 'unique';
       end if;
     end if;
     facts := facts || jsonb_strip_nulls(jsonb_build_object('startAt', start_at,
@@ -52,7 +53,7 @@ begin
     job_key := mesh.unique_key(job_namespace, options ->> 'unique');
   end if;
   -- The loop repeats if the Job that holds the id has expired, or the one with the key has ended.
-  loop
+  for round in 1 .. 20 loop
     insert into mesh.jobs (namespace, id, version, work, status, spec, run, created_at, due_at,
       wake_at, lane, group_key, priority, unique_key, seq)
     values (job_namespace, job_id, 1, job_work, 'pending',
@@ -73,8 +74,12 @@ begin
     end if;
     continue when mesh.remove_expired(job_namespace, job_id);
     select * into id, work from mesh.existing_job(job_namespace, job_id, job_work, job_key);
-    exit when found;
+    if found then
+      return;
+    end if;
   end loop;
+  raise serialization_failure using hint = 'Repeat the transaction.',
+    message = 'the Job that holds an id or unique key keeps changing';
 end $$;
 
 -- The Job with this id, or else the unfinished one with this key.

@@ -30,5 +30,7 @@ end $$;
 create trigger perform_before_insert before insert on mesh.requests
 for each row execute function mesh.perform_request();
 
-with stored as (delete from mesh.requests returning *)
+-- A logical replica leaves its requests to the publisher's migration, whose Jobs it will receive.
+with stored as (delete from mesh.requests r
+  where not exists (select from pg_subscription_rel where srrelid = r.tableoid) returning *)
 insert into mesh.requests select * from stored order by seq;
