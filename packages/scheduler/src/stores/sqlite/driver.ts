@@ -32,7 +32,7 @@ export function defaultDriver(): SqliteDriver {
 }
 
 /** Returns the runtime's own driver: `bun:sqlite` under Bun, and `node:sqlite` elsewhere. */
-function builtInDriver(): SqliteDriver {
+export function builtInDriver(): SqliteDriver {
   const [name, className] =
     "Bun" in globalThis ? ["bun:sqlite", "Database"] : ["node:sqlite", "DatabaseSync"];
   // Jest and bundlers cannot resolve an import of a built-in module that exists only with a prefix.
