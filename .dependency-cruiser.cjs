@@ -82,7 +82,7 @@ const layers = {
     "runtime",
     "stores/postgres stores/sqlite stores/memory",
     "stores/postgres/migrations stores/sqlite/migrations",
-    "stores/postgres/routines",
+    "stores/postgres/migrator stores/postgres/routines",
     "stores/sql",
     "stores",
     "validation",

@@ -42,10 +42,9 @@ export function checkTidy(root) {
   return [...problems, ...folderProblems(files.filter(isWorkspaceSource))];
 }
 
-/** A folder of migrations is exempt, because it is a numbered list that only grows. */
 function folderProblems(sources) {
   return [...Map.groupBy(sources, (path) => dirname(path))]
-    .filter(([path, { length }]) => length > maxFilesInFolder && basename(path) !== "migrations")
+    .filter(([, { length }]) => length > maxFilesInFolder)
     .map(([path, { length }]) => {
       const message = `${length} files; at most ${maxFilesInFolder}: split the folder by role`;
       return { path, line: 1, message };

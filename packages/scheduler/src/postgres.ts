@@ -17,7 +17,7 @@ import { postgresExpiry } from "./stores/postgres/expiry.ts";
 import { migrateWithRetries } from "./stores/postgres/migrate.ts";
 import { schedulerMigrations } from "./stores/postgres/migrations/list.ts";
 import { publicCallGrants } from "./stores/postgres/migrations/routines.ts";
-import { grantStatements, migrationStatement } from "./stores/postgres/migrations/script.ts";
+import { grantStatements, migrationStatement } from "./stores/postgres/migrator/script.ts";
 import { checkRole, checkSchema } from "./stores/postgres/names.ts";
 import { operationCaller } from "./stores/postgres/operations.ts";
 import { adoptPool, type PostgresPool } from "./stores/postgres/pool.ts";

@@ -3,7 +3,7 @@ import {
   grantStatements,
   type PostgresMigration,
   postgresTarget,
-} from "../src/stores/postgres/migrations/script.ts";
+} from "../src/stores/postgres/migrator/script.ts";
 import { migrate, needsMigration } from "../src/stores/sql/migrate.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 

@@ -8,7 +8,7 @@ import { migrate, migrationSql } from "../src/postgres.ts";
 import type { Database } from "../src/stores/database.ts";
 import { schedulerMigrations } from "../src/stores/postgres/migrations/list.ts";
 import { versioned } from "../src/stores/postgres/migrations/routines.ts";
-import { tablesLockedBy } from "../src/stores/postgres/migrations/script.ts";
+import { tablesLockedBy } from "../src/stores/postgres/migrator/script.ts";
 import { fixture } from "../test/contracts/released-store.ts";
 import { postgresStore } from "../test/support/internal-stores.ts";
 import { freshDatabase } from "./fresh-database.ts";

@@ -4,7 +4,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { createScheduler } from "../src/index.ts";
 import { grantsSql, migrate, migrationSql } from "../src/postgres.ts";
 import { schedulerMigrations } from "../src/stores/postgres/migrations/list.ts";
-import { migrationStatement } from "../src/stores/postgres/migrations/script.ts";
+import { migrationStatement } from "../src/stores/postgres/migrator/script.ts";
 import { quoteIfReserved } from "../src/stores/postgres/names.ts";
 import { postgresStore } from "../test/support/internal-stores.ts";
 import { waitUntil } from "../test/support/time.ts";

@@ -1,6 +1,6 @@
 import type { Columns, Database, Exec } from "../stores/database.ts";
 import type { Topic } from "../stores/notifications.ts";
-import { postgresTarget } from "../stores/postgres/migrations/script.ts";
+import { postgresTarget } from "../stores/postgres/migrator/script.ts";
 import { type MigrationTarget, migrate, needsMigration } from "../stores/sql/migrate.ts";
 import { sqliteTarget } from "../stores/sqlite/migration-sql.ts";
 

@@ -4,7 +4,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler } from "../../src/index.ts";
 import { grantsSql, migrate, migrationSql } from "../../src/postgres.ts";
 import { schedulerMigrations } from "../../src/stores/postgres/migrations/list.ts";
-import { migrationStatement, postgresTarget } from "../../src/stores/postgres/migrations/script.ts";
+import { migrationStatement, postgresTarget } from "../../src/stores/postgres/migrator/script.ts";
 import type { PostgresPool } from "../../src/stores/postgres/pool.ts";
 import { fixture } from "../../test/contracts/released-store.ts";
 import { postgresStore } from "../../test/support/internal-stores.ts";

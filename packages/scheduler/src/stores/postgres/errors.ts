@@ -5,7 +5,7 @@ import { quoteName } from "../sql/builder.ts";
 import { type Index, indexesOf } from "../sql/migrate.ts";
 import { schedulerMigrations } from "./migrations/list.ts";
 import { RENAMED } from "./migrations/maintenance-routines.ts";
-import { OWN_TRANSACTION } from "./migrations/table-lock.ts";
+import { OWN_TRANSACTION } from "./migrator/table-lock.ts";
 
 export const IDLE_TIMEOUT = "25P03";
 export const LOCK_TIMEOUT = "55P03";

@@ -7,8 +7,8 @@ import type { StoreWarning } from "../notifications.ts";
 import { INDEX_ORDER, quoteName } from "../sql/builder.ts";
 import type { Index } from "../sql/migrate.ts";
 import { expectedIndexes, isKey, missingIndexError, missingIndexWarning } from "./errors.ts";
-import { isUnfinished } from "./migrations/deferred.ts";
 import { advanceSequences } from "./migrations/maintenance-routines.ts";
+import { isUnfinished } from "./migrator/deferred.ts";
 
 export interface ServerSettings {
   /** Whether `PREPARE TRANSACTION` is enabled. */

@@ -16,9 +16,9 @@ import {
   largeTableOf,
   unfinishedTable,
   type WithLargeTable,
-} from "./migrations/deferred.ts";
-import { migrationLock, migrationStatement, type PostgresMigrations } from "./migrations/script.ts";
-import { lockTables } from "./migrations/table-lock.ts";
+} from "./migrator/deferred.ts";
+import { migrationLock, migrationStatement, type PostgresMigrations } from "./migrator/script.ts";
+import { lockTables } from "./migrator/table-lock.ts";
 
 /** What a migrating process does next: build an index, wait for another process, or stop. */
 export type BuildDecision =

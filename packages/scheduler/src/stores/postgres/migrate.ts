@@ -7,7 +7,7 @@ import { LOCK_TIMEOUT, PERMISSION_DENIED, sqlStateOf } from "./errors.ts";
 import { advance, type BuildDecision, findBlocker, hasDeferredWork } from "./index-builds.ts";
 import { OLDER_WORKER, STOP_OLDER_WORKERS } from "./migrations/014-keys.ts";
 import { schedulerMigrations } from "./migrations/list.ts";
-import { migrationLock, postgresTarget } from "./migrations/script.ts";
+import { migrationLock, postgresTarget } from "./migrator/script.ts";
 import type { Timeouts } from "./pool.ts";
 import type { PooledSessions } from "./pooled-sessions.ts";
 import { explainUnsupported } from "./server-kind.ts";

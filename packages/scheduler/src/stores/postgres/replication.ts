@@ -6,7 +6,7 @@ import { randomInt } from "node:crypto";
 import { StoreError } from "../../errors/errors.ts";
 import type { Exec } from "../database.ts";
 import { noRowsIfDenied, unconfirmedCommit, WAITS_SINCE } from "./errors.ts";
-import { IS_OWN_LOCK } from "./migrations/table-lock.ts";
+import { IS_OWN_LOCK } from "./migrator/table-lock.ts";
 import type { PostgresClient } from "./pool.ts";
 
 /**

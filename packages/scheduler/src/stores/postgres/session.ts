@@ -5,7 +5,7 @@ import { INDEX_ORDER } from "../sql/builder.ts";
 import { PINNED_PLAN } from "../sql/postgres-dialect.ts";
 import { disconnectionError } from "./connection-errors.ts";
 import { noResponse, READ_ONLY, severityOf, sqlStateOf } from "./errors.ts";
-import { OWN_TRANSACTION } from "./migrations/table-lock.ts";
+import { OWN_TRANSACTION } from "./migrator/table-lock.ts";
 import type { PostgresClient, Timeouts } from "./pool.ts";
 import { type Result, sendCommands, sendStatement } from "./query.ts";
 import { WARNINGS, withConfirmedCommit } from "./replication.ts";

@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "./script.ts";
+import type { PostgresMigration } from "../migrator/script.ts";
 
 /** Jobs, schedules, the ledger of runs, and the evidence of decisions. */
 export const createTables = (schema: string): PostgresMigration => ({

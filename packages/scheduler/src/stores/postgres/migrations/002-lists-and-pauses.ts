@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "./script.ts";
+import type { PostgresMigration } from "../migrator/script.ts";
 
 /** The global pause, and indexes for listing new Jobs, failed Jobs and skipped runs. */
 export const listsAndPauses = (schema: string): PostgresMigration => ({

@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "./script.ts";
+import type { PostgresMigration } from "../migrator/script.ts";
 
 /** Records a failure in the ledger while its Job is still stored, and indexes such runs. */
 export const failedRuns = (schema: string): PostgresMigration => ({

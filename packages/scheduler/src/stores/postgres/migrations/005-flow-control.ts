@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "./script.ts";
+import type { PostgresMigration } from "../migrator/script.ts";
 
 /**
  * Adds the keys, indexes and tables of flow control. The indexes are partial, so a Job without flow

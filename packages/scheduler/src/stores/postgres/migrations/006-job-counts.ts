@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "./script.ts";
+import type { PostgresMigration } from "../migrator/script.ts";
 
 /** Counts Jobs by handler and status, and indexes the filters of `jobs()`. */
 export const jobCounts = (schema: string): PostgresMigration => ({

@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "./script.ts";
+import type { PostgresMigration } from "../migrator/script.ts";
 
 /** Adds results, steps, progress, logs and dependencies. */
 export const jobData = (schema: string): PostgresMigration => ({

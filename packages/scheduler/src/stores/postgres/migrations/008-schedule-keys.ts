@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "./script.ts";
+import type { PostgresMigration } from "../migrator/script.ts";
 
 /** Adds the keys and owners of schedules. */
 export const scheduleKeys = (schema: string): PostgresMigration => ({

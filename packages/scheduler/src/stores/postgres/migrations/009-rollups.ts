@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "./script.ts";
+import type { PostgresMigration } from "../migrator/script.ts";
 
 /** Adds the roll-ups behind the dashboard's charts, and indexes cancelled Jobs for its list. */
 export const rollups = (schema: string): PostgresMigration => ({

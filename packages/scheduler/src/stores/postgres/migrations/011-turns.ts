@@ -1,5 +1,5 @@
+import type { PostgresMigration } from "../migrator/script.ts";
 import { createJobView } from "./004-job-view.ts";
-import type { PostgresMigration } from "./script.ts";
 
 const WAITING = "due_at is not null and worker is null";
 

@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "./script.ts";
+import type { PostgresMigration } from "../migrator/script.ts";
 
 /**
  * An SQL expression that indexes the list of handlers in `turns.only_for`: 0 without a list, and

@@ -1,5 +1,5 @@
+import type { PostgresMigration } from "../migrator/script.ts";
 import { isCurrent, OLDER_WORKER, STOP_OLDER_WORKERS } from "./014-keys.ts";
-import type { PostgresMigration } from "./script.ts";
 
 /** The indexes of migration 11 that only release 2726143 (preview 4) reads. */
 export const UNUSED_INDEXES: readonly string[] = [

@@ -1,6 +1,6 @@
 import { RELEASE_SETTING } from "../../sql/postgres-dialect.ts";
+import type { PostgresMigration } from "../migrator/script.ts";
 import { OLDER_WORKER } from "./014-keys.ts";
-import type { PostgresMigration } from "./script.ts";
 
 /** A function body that fails. The advice is in the message, because no driver prints a hint. */
 const REFUSE = `$$

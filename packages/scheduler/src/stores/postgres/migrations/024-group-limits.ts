@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "./script.ts";
+import type { PostgresMigration } from "../migrator/script.ts";
 
 /** Adds the limits that single groups have of their own. The column `work` is the queue. */
 export const groupLimits = (schema: string): PostgresMigration => ({

@@ -1,8 +1,8 @@
 // PostgreSQL lets every role execute a new function, so the migration revokes that for the
 // functions that applications call. A restore without privileges brings the default back.
 
+import type { Repair } from "../migrator/script.ts";
 import { listWriters, PUBLIC_CALLS } from "./routines.ts";
-import type { Repair } from "./script.ts";
 
 /**
  * The repair that revokes the default right of `public` to call `mesh.enqueue` and `mesh.send`.

@@ -1,4 +1,6 @@
 import { quoteName } from "../../sql/builder.ts";
+import type { WithLargeTable } from "../migrator/deferred.ts";
+import type { PostgresMigration, PostgresMigrations } from "../migrator/script.ts";
 import { createTables } from "./001-create-tables.ts";
 import { listsAndPauses } from "./002-lists-and-pauses.ts";
 import { failedRuns } from "./003-failed-runs.ts";
@@ -24,9 +26,7 @@ import { orderAndPatches } from "./022-order-and-patches.ts";
 import { firstStart } from "./023-first-start.ts";
 import { groupLimits } from "./024-group-limits.ts";
 import { revokeDefault } from "./call-privileges.ts";
-import type { WithLargeTable } from "./deferred.ts";
 import { FUNCTIONS, PUBLIC_CALLS, routines, TRIGGER_TABLES } from "./routines.ts";
-import type { PostgresMigration, PostgresMigrations } from "./script.ts";
 
 /**
  * Migration 6 without its initial count, which scans all Jobs. The deferred backfill of migration

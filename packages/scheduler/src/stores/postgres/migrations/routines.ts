@@ -18,6 +18,7 @@ import {
   versioned,
 } from "../../sql/postgres-dialect.ts";
 import { MAX_UNREAD } from "../../waits.ts";
+import type { PostgresMigration } from "../migrator/script.ts";
 import { SQL_FILES } from "../routines/sql-files.ts";
 import { TURN_LIST } from "./016-upkeep.ts";
 import {
@@ -26,7 +27,6 @@ import {
   refuseOtherSchema,
   renumberAfterRestart,
 } from "./maintenance-routines.ts";
-import type { PostgresMigration } from "./script.ts";
 
 export { ROUTINES_VERSION, versioned };
 
