@@ -32,6 +32,18 @@ describe("an invalid call", () => {
     expect(inputs.toSorted()).toEqual([1, 2]);
   });
 
+  it("keeps its valid options for a retry", async () => {
+    const { enqueue, newWorker } = await sqlCallsFixture();
+    const failurePolicy = { rules: [{ action: "Fail", onExitCodes: { in: [1] } }] };
+    const id = await enqueue("mail", 1, { backoff: { kind: "x" }, backoffLimit: 4, failurePolicy });
+    let tries = 0;
+    const worker = newWorker({ mail: () => Promise.reject(new Error(`try ${++tries}`)) });
+    await worker.runDue();
+    await worker.retry(id);
+    await worker.runDue();
+    expect(tries).toBe(1);
+  });
+
   it("displaces no run of a schedule, and returns the id of its failed Job", async () => {
     const { enqueue, newWorker, problems } = await sqlCallsFixture();
     const worker = newWorker();

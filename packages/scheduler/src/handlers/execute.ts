@@ -49,7 +49,7 @@ export function execute(handler: Handler, execution: Execution): void {
   );
 }
 
-/** Fails an invalid Job from SQL. A manual retry runs it with its handler's defaults. */
+/** Fails an invalid Job from SQL. A manual retry runs it without its invalid options. */
 function checkSqlCall({ runtime, record, spec }: Execution): void {
   const reason = sqlCallProblem(record, spec);
   if (reason === undefined) return;

@@ -28,7 +28,7 @@ interface UncheckedOptions extends Pick<WorkSpec, "backoff" | "failurePolicy" | 
   /** An id that ends like that of a schedule's run. */
   readonly id?: string | undefined;
   /** Why the options are invalid, once the spec was read. */
-  readonly problem?: string;
+  readonly problem?: string | undefined;
 }
 
 type Policy = Omit<JobPolicy, "name">;
@@ -63,18 +63,27 @@ export function parseSpec(job: { readonly work: string; readonly spec: string })
   return Object.assign(spec, { backoffLimit: backoffLimitOf(spec) });
 }
 
-/** The spec with its `unchecked` options in place of the defaults, or else with their problem. */
+/**
+ * The spec with its valid `unchecked` options in place of the defaults, and the others' problems.
+ */
 function withCheckedOptions(spec: EnqueuedSpec): EnqueuedSpec {
   const { id, ...options } = spec.unchecked ?? {};
   const { name, backoffLimit, backoff, failurePolicy, countsLost, ...rest } = spec;
-  try {
-    const defaults = { backoffLimit, backoff, failurePolicy, countsLost };
-    const policy = storablePolicy(mergeDefaults({ name, ...options }, defaults));
-    createJob(policy, { jobId: name, now: 0 });
-    return { ...rest, ...policy, unchecked: { id } };
-  } catch (error) {
-    return { ...spec, unchecked: { id, problem: (error as Error).message } };
-  }
+  const problems: string[] = [];
+  const valid = Object.entries(options).filter(([field, value]) => {
+    try {
+      return createJob(storablePolicy({ name, backoffLimit, [field]: value }), {
+        jobId: name,
+        now: 0,
+      });
+    } catch (error) {
+      problems.push((error as Error).message);
+      return false;
+    }
+  });
+  const defaults = { backoffLimit, backoff, failurePolicy, countsLost };
+  const policy = storablePolicy(mergeDefaults({ name, ...Object.fromEntries(valid) }, defaults));
+  return { ...rest, ...policy, unchecked: { id, problem: problems.join("\n") || undefined } };
 }
 
 /** Turns a handler's name into a valid label for `spec.name`: lowercase, at most 63 characters. */
