@@ -82,7 +82,8 @@ function withCheckedOptions(spec: EnqueuedSpec): EnqueuedSpec {
     }
   });
   const defaults = { backoffLimit, backoff, failurePolicy, countsLost };
-  const policy = storablePolicy(mergeDefaults({ name, ...Object.fromEntries(valid) }, defaults));
+  const given: JobPolicy = { name, ...Object.fromEntries(valid) };
+  const policy = storablePolicy(mergeDefaults(given, defaults));
   return { ...rest, ...policy, unchecked: { id, problem: problems.join("\n") || undefined } };
 }
 
