@@ -190,8 +190,8 @@ it("a server on PostgreSQL says that pg_dump makes its backups", async () => {
 
 it("a copy that would fill the server's disk is not begun", async () => {
   const file = join(temporaryFolder(), "mesh.db");
-  const run = async () => [{ file, bytes: 2 ** 60 }];
-  const database = { isPostgres: false, run } as unknown as Database;
+  const exec = async () => [{ file, bytes: 2 ** 60 }];
+  const database = { isPostgres: false, exec } as unknown as Database;
   await expect(backUp(database)).rejects.toThrow(
     /not enough disk space in the data folder\nhelp: free/,
   );

@@ -113,7 +113,7 @@ export function assignmentContract(name: string, make: () => Promise<StoreUnderT
       const [old] = await under.store.loadJobs([{ namespace: "default", id: "again-0.1" }]);
       expect(old).toMatchObject({ status: "cancelled" });
       const [now] = await under.store.loadJobs([first]);
-      expect(now).toMatchObject({ status: "pending", run: '{"uid":"2"}' });
+      expect(now).toMatchObject({ status: "pending", facts: '{"uid":"2"}' });
       const listed = await under.store.listJobs({ namespace: "default", limit: 1000 });
       expect(listed.map(({ id }) => id)).toEqual(expect.arrayContaining(["again-0", "again-0.1"]));
     });
