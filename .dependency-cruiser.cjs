@@ -172,7 +172,7 @@ const packageTestArrows = Object.entries(testArrows).map(([name, uses]) => ({
   from: { path: `^packages/${name}/test/` },
   to: {
     path: "^packages/",
-    pathNot: `^packages/(${[name, ...arrows[name], ...uses].join("|")})/`,
+    pathNot: `^packages/(${[name, "config", ...arrows[name], ...uses].join("|")})/`,
   },
 }));
 
