@@ -14,7 +14,7 @@ export function releasedErrorsContract(released: ReleasedStore): void {
     { ready: 1, delayed: 1 },
     { ready: 1, delayed: 1 },
   ];
-  const requests = { count: 2, uncounted: { refund, checkout } };
+  const requests = { ids: ["refund-7", "delayed"], uncounted: { refund, checkout } };
   releasedStoreContract(released, readStore, hasRequests ? requests : undefined);
 
   const setUp = () => resumeReleased(released, workOf("test"));

@@ -7,7 +7,7 @@ import { type ReleasedStore, releasedStoreContract, resumeReleased } from "./rel
 /** What must hold for the waiting and rate-limited Jobs, and the keys, of `6ccc9d0e/write.ts`. */
 export function releasedReplaysContract(released: ReleasedStore): void {
   const hasRequests = released.kind === "postgres";
-  releasedStoreContract(released, readStore, { count: hasRequests ? 2 : 0 });
+  releasedStoreContract(released, readStore, { ids: hasRequests ? ["second", "original"] : [] });
 
   const setUp = (overrides = {}) => resumeReleased(released, { ...workOf("test"), ...overrides });
 

@@ -42,7 +42,10 @@ const LEFT_IN_REQUESTS = ["change-b", "staged ask", "staged-late"];
 /** What must hold for the waiting Jobs, schedules, pauses and limits of `5172e100/write.ts`. */
 export function releasedStepsContract(released: ReleasedStore): void {
   const hasRequests = released.kind === "postgres";
-  releasedStoreContract(released, readStore, { count: hasRequests ? 3 : 0 });
+  // One race has its message from SQL, and the release counted it as delayed.
+  const uncounted = { race: { ready: 1, delayed: 2 } };
+  const requests = { ids: ["staged", "change-b", "staged-late"], uncounted };
+  releasedStoreContract(released, readStore, hasRequests ? requests : undefined);
 
   async function setUp() {
     const ran: string[] = [];

@@ -78,9 +78,9 @@ const DUE_AFTER_PAUSE = [
   "queue-202603021100 1",
 ];
 
-/** The Jobs from SQL that a release has left unconverted. */
+/** The Jobs from SQL that a release has left unconverted, and so has not listed. */
 interface RequestedJobs {
-  readonly count: number;
+  readonly ids: readonly string[];
   /** Those that the release did not count, by queue. */
   readonly uncounted?: Record<string, { ready: number; delayed: number }>;
 }
@@ -89,7 +89,7 @@ interface RequestedJobs {
 export function releasedStoreContract(
   released: ReleasedStore,
   read: typeof readStore,
-  requested: RequestedJobs = { count: 0 },
+  requested: RequestedJobs = { ids: [] },
 ) {
   const { create } = released;
   const recorded = recordingOf(released);
@@ -99,7 +99,10 @@ export function releasedStoreContract(
 
   it("reads every record as the release did", async () => {
     const found = await read((await create("released")).store(() => WRITTEN_AT));
-    expect(Object.keys(found).sort()).toEqual(Object.keys(recorded).sort());
+    const idOf = (key: string) => key.split(/[ /]/).at(-1);
+    const added = Object.keys(found).filter((key) => !(key in recorded));
+    expect(new Set(added.map(idOf))).toEqual(new Set(requested.ids));
+    expect(Object.keys(recorded).filter((key) => !(key in found))).toEqual([]);
     for (const key of Object.keys(recorded)) {
       if (key.startsWith("why ")) {
         expect(factsIn(found[key]), key).toEqual(expect.arrayContaining(factsIn(recorded[key])));
@@ -116,7 +119,7 @@ export function releasedStoreContract(
     onTestFinished(() => scheduler.stop());
     const counts = Object.values(await scheduler.counts()).flatMap(Object.values);
     const stored = await store.listJobs({ limit: 1000 });
-    expect(counts.reduce((a, b) => a + b)).toBe(stored.length + requested.count);
+    expect(counts.reduce((a, b) => a + b)).toBe(stored.length);
     const count = stored.filter(({ status }) => status === "failed").length;
     expect(await scheduler.retryMany({})).toEqual({ count });
   });

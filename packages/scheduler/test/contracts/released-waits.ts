@@ -31,7 +31,7 @@ const PARTS = ["cleanup", "importing-late", "leaf", "lost", "summary", "tolerant
 export function releasedWaitsContract(released: ReleasedStore): void {
   // Two orders have their message, and the release counted them as delayed.
   const uncounted = { order: { ready: 2, delayed: 6 } };
-  releasedStoreContract(released, readStore, { count: 0, uncounted });
+  releasedStoreContract(released, readStore, { ids: [], uncounted });
 
   async function setUp() {
     const database = await released.create("released");

@@ -6,6 +6,7 @@ import {
   RetryAfterError,
   type SchedulerEvent,
 } from "../../src/index.ts";
+import { leasedUntil } from "../../src/model/phase.ts";
 import { reserveJobs } from "../support/claims.ts";
 import { START } from "../support/exchange.ts";
 import type { StoreAt } from "./flow.ts";
@@ -122,7 +123,12 @@ function newJobs(storeAt: StoreAt): void {
       const reserved = await reserveJobs(store, request);
       expect(reserved).toHaveLength(1);
       const moved = scheduler.reschedule("j", { delaySeconds: 10 });
-      const claim = starts && { status: "running", worker: "other", claimedAt: START };
+      const claim = starts && {
+        status: "running",
+        worker: "other",
+        claimedAt: START,
+        ...leasedUntil(START + 60_000),
+      };
       await store.saveJobs(
         reserved.map(({ record: before }) => ({
           before,

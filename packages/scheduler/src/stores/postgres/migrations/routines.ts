@@ -78,7 +78,7 @@ export function routines(schema: string): NonNullable<PostgresMigration["routine
       `if not (${hasTypes}) then\n${render(TYPES, schema)}end if`,
       `if not (${hasTriggers}) then\n${installPublicCalls(schema)};\nend if`,
       `if not (${hasTriggers}) then\n${dropTriggers(schema)};\n${render(TRIGGERS, schema)}end if`,
-      dropUnusedFunction(schema),
+      ...REMOVED_FUNCTIONS.map((name) => dropUnusedFunction(schema, name)),
       `begin\n${render(CALLED, schema)}end`,
       grantToWriters(schema),
     ],
@@ -214,11 +214,14 @@ export function dropTriggers(schema: string): string {
     .join(";\n");
 }
 
-/** Drops the function of the removed trigger `notice_after_delete`, unless it is a user's own. */
-const dropUnusedFunction = (schema: string): string =>
-  `if exists (select from pg_proc where oid = to_regprocedure('${schema}.notice_deletion()')
+/** The functions of removed triggers. */
+const REMOVED_FUNCTIONS = ["notice_deletion", "restore_place"];
+
+/** Drops a trigger's function, unless it is a user's own. */
+const dropUnusedFunction = (schema: string, name: string): string =>
+  `if exists (select from pg_proc where oid = to_regprocedure('${schema}.${name}()')
       and strpos(prosrc, 'routines version') > 0)
-    then drop function ${schema}.notice_deletion(); end if`;
+    then drop function ${schema}.${name}(); end if`;
 
 /** A query for the quoted names of the roles that may write Jobs. */
 export const listWriters = (schema: string): string =>
