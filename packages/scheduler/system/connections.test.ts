@@ -96,16 +96,25 @@ it("a slow statement is ended by the server before the client gives up", async (
   await expect(exec("select pg_sleep(9)", [])).rejects.toMatchObject({ cause: { code: "57014" } });
 });
 
-it("a statement and its timeouts take three ordinary queries", async () => {
+it("a statement and its timeouts take one round trip", async () => {
   const pool = postgresFixture().newPool({ max: 1 });
   const client = await pool.connect();
   const query = vi.spyOn(client, "query");
   client.release();
   expect(await databaseOf(pool).exec("select $1::bigint as n", [7])).toEqual([{ n: 7 }]);
-  expect(query).toHaveBeenCalledTimes(3);
-  expect(query.mock.calls[1]?.[0]).not.toHaveProperty("submit");
+  expect(query).toHaveBeenCalledTimes(1);
   // With a timeout, pg would keep the rows until a full garbage collection.
-  expect(query.mock.calls[1]?.[0]).not.toHaveProperty("query_timeout");
+  expect(query.mock.calls[0]?.[0]).not.toHaveProperty("query_timeout");
+});
+
+it("statements that are sent together commit together", async () => {
+  const { newPool, admin, schema } = postgresFixture();
+  const { execAll } = databaseOf(newPool({ max: 1 }));
+  await admin.query(`create schema ${schema}; create table ${schema}.t (n int primary key)`);
+  const insert = (n: number) => [`insert into ${schema}.t values ($1)`, [n]] as const;
+  const read = [`select n from ${schema}.t`, []] as const;
+  await expect(execAll([insert(1), ["select 1 / $1::int", [0]]])).rejects.toThrow(/zero/);
+  expect(await execAll([read, insert(2), read])).toEqual([[], [], [{ n: 2 }]]);
 });
 
 it("copies of the module share the prepared statements of a client", async () => {
@@ -121,7 +130,7 @@ it("copies of the module share the prepared statements of a client", async () =>
     expect(await database.exec(text, [7])).toEqual([{ n: 7 }]);
   }
   const prepared = await pool.query("select statement from pg_prepared_statements");
-  expect(prepared.rows).toEqual([{ statement: text }]);
+  expect(prepared.rows.filter(({ statement }) => statement === text)).toHaveLength(1);
 });
 
 it("an exhausted pool is named, and no request stays in its queue", async () => {

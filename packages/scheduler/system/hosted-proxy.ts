@@ -62,7 +62,7 @@ export async function startHostedProxy() {
   };
   return {
     config: { connectionString: url.href, stream } satisfies pg.PoolConfig,
-    /** `decide` gets the SQL of each later request. */
+    /** `decide` gets the main statement of each later request. */
     intercept(decide: typeof faultOf): void {
       faultOf = decide;
     },
@@ -76,13 +76,15 @@ export async function startHostedProxy() {
 }
 
 const ignore = (): void => undefined;
+/** The statements that the store sends around its own. */
+const FRAME = /^(begin|commit|select where concat)/;
 const READY = Buffer.from("Z\0\0\0\x05I");
 
 /** Forwards whole requests, each of which ends with a Query or a Sync message. */
 function relay(client: Socket, server: Socket, faultOf: (text: string) => Fault | undefined): void {
   const prepared = new Map<string, string>();
   let request: Buffer[] = [];
-  let text = "";
+  const texts: string[] = [];
   let delayed: Fault | undefined;
   const fail = ({ error, staysOpen }: Fault): void => {
     if (error === undefined) client.resetAndDestroy();
@@ -101,10 +103,12 @@ function relay(client: Socket, server: Socket, faultOf: (text: string) => Fault 
     onMessages(client, (type, message) => {
       const [first = "", second = ""] = message.toString("utf8", 5).split("\0");
       if (type === "P") prepared.set(first, second);
-      if (type === "B") text = prepared.get(second) ?? "";
-      if (type === "Q") text = first;
+      if (type === "B") texts.push(prepared.get(second) ?? "");
+      if (type === "Q") texts.push(first);
       request.push(message);
       if (type !== "Q" && type !== "S") return;
+      const text = texts.find((one) => !FRAME.test(one)) ?? texts.at(-1) ?? "";
+      texts.length = 0;
       const fault = faultOf(text);
       if (fault?.hasRun) delayed = fault;
       if (fault === undefined || fault.hasRun) server.write(Buffer.concat(request));

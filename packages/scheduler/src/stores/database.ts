@@ -7,6 +7,12 @@ export type Exec = (text: string, values: readonly unknown[]) => Promise<readonl
 
 export type Statement = readonly [text: string, values: readonly unknown[]];
 
+/**
+ * Commits the statements together, in their order and in one round trip, and returns the rows of
+ * each. Each sees the writes of those before it.
+ */
+export type ExecAll = (statements: readonly Statement[]) => Promise<readonly (readonly Row[])[]>;
+
 /** Access to a PostgreSQL or SQLite database. */
 export interface Database extends Dialect {
   open(): Promise<void>;
@@ -16,6 +22,7 @@ export interface Database extends Dialect {
   readonly writers: number;
   /** Runs one statement in a transaction of its own. */
   readonly exec: Exec;
+  readonly execAll: ExecAll;
   /** Like `exec`, but on a reserved connection, so that a busy pool delays no lease renewal. */
   readonly urgent: Exec;
   /**

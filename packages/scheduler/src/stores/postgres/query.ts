@@ -1,55 +1,124 @@
 import { createHash } from "node:crypto";
 import type { Row, Statement } from "../database.ts";
-import type { PostgresClient } from "./pool.ts";
+import { leavePipelineMode, type PostgresClient } from "./pool.ts";
 import { UNLIMITED_MS } from "./waiting.ts";
 
 export interface Result {
   readonly rows: readonly Row[];
-  /**
-   * The command tag, such as "ROLLBACK". This and `rows` are absent if several commands were sent
-   * together.
-   */
+  /** The command tag, such as "ROLLBACK". */
   readonly command?: string | undefined;
 }
 
-/** What this file reads of a client of `pg`. */
-interface Driver {
-  readonly binary?: boolean;
-  readonly connectionParameters?: { readonly query_timeout?: number | false };
+/** The protocol messages that `pg` offers to a custom query, such as a cursor. */
+export interface Wire {
+  readonly stream: { cork?(): void; uncork?(): void; destroy(): void };
+  close(message: { type: "S"; name: string }): void;
+  parse(message: { name?: string; text: string }): void;
+  bind(message: { statement?: string; values?: readonly (string | null)[] }): void;
+  describe(message: { type: "P" }): void;
+  execute(message: object): void;
+  flush(): void;
+  sync(): void;
 }
 
-/** Sends commands without parameters in one round trip, without the pool's `query_timeout`. */
-export async function sendCommands(client: PostgresClient, text: string): Promise<Result> {
+interface Field {
+  readonly name: string;
+  readonly dataTypeID: number;
+}
+
+/** Sends a command without parameters, and without the pool's `query_timeout`. */
+export async function sendCommand(client: PostgresClient, text: string): Promise<Result> {
   return (await client.query({ text, ...untimed(client) })) as Result;
 }
 
-/**
- * Sends one statement with parameters, without the pool's `query_timeout`. Its rows are decoded the
- * same way whatever type parsers the pool has.
- */
-export async function sendStatement(
-  client: PostgresClient,
-  [text, values]: Statement,
-  isPrepared: boolean,
-): Promise<readonly Row[]> {
-  const name = isPrepared ? nameOf(text) : undefined;
-  const query = { name, text, values, types: TYPES, ...untimed(client) };
-  return (await queryAsText(client, query)).rows as readonly Row[];
-}
+/** The names of the statements that each connection is known to have prepared. */
+const preparedOn = /* @__PURE__ */ new WeakMap<Wire, Set<string>>();
 
 /**
- * Runs a query with results in text format. A query cannot override the client's option `binary`,
- * so that is switched off while `pg` reads it, which it does synchronously.
+ * Sends statements in one round trip, as one custom query of `pg`, and returns the result of each.
+ * The server skips those after an error. Neither the pool's `query_timeout` nor its type parsers
+ * apply. `shown` is the statement that tracing and logs of the application see.
  */
-function queryAsText(client: PostgresClient, query: object): ReturnType<PostgresClient["query"]> {
-  const { binary } = client as Driver;
-  if (!binary) return client.query(query);
-  Reflect.set(client, "binary", false);
+export function sendStatements(
+  client: PostgresClient,
+  statements: readonly Statement[],
+  { isPrepared, shown }: { readonly isPrepared: boolean; readonly shown: Statement },
+): Promise<readonly Result[]> {
+  const { promise, resolve, reject } = Promise.withResolvers<readonly Result[]>();
+  const results: Result[] = [];
+  let fields: readonly Field[] = [];
+  let rows: Row[] = [];
+  let prepared: Set<string>;
+  const query = {
+    text: shown[0],
+    values: shown[1],
+    ...untimed(client),
+    // `pg` and its instrumentations replace `callback` with a wrapper.
+    callback: (error: unknown, all?: readonly Result[]): void =>
+      all === undefined ? reject(error) : resolve(all),
+    submit(wire: Wire): void {
+      prepared = preparedOn.get(wire) ?? new Set();
+      preparedOn.set(wire, prepared);
+      wire.stream.cork?.();
+      for (const statement of statements) write(wire, statement, isPrepared ? prepared : undefined);
+      wire.sync();
+      wire.stream.uncork?.();
+    },
+    handleRowDescription(message: { readonly fields: readonly Field[] }): void {
+      fields = message.fields;
+    },
+    handleDataRow(message: { readonly fields: readonly (string | null)[] }): void {
+      rows.push(rowOf(fields, message.fields));
+    },
+    handleCommandComplete({ text }: { readonly text: string }): void {
+      if (isPrepared) prepared.add(nameOf((statements[results.length] as Statement)[0]));
+      results.push({ rows, command: text });
+      rows = [];
+    },
+    handleError(error: unknown): void {
+      this.callback(error);
+    },
+    handleReadyForQuery(): void {
+      this.callback(null, results);
+    },
+  };
+  // In pipeline mode, `pg` refuses custom queries. No other query is pending on this client.
+  const restoreMode = leavePipelineMode(client);
   try {
-    return client.query(query);
+    Promise.resolve(client.query(query)).catch(reject);
   } finally {
-    Reflect.set(client, "binary", binary);
+    restoreMode();
   }
+  return promise;
+}
+
+function write(wire: Wire, [text, values]: Statement, prepared: Set<string> | undefined): void {
+  const name = prepared === undefined ? "" : nameOf(text);
+  if (!prepared?.has(name)) {
+    // A try that failed, or another copy of this module, may have prepared it already.
+    if (name !== "") wire.close({ type: "S", name });
+    wire.parse({ name, text });
+  }
+  wire.bind({ statement: name, values: values.map(textOf) });
+  wire.describe({ type: "P" });
+  wire.execute({});
+}
+
+const textOf = (value: unknown): string | null =>
+  value === undefined || value === null ? null : String(value);
+
+const OID = { boolean: 16, bigint: 20, int: 23 };
+
+/** Decodes a row. A `bigint` becomes a number, which is safe for instants and counts. */
+function rowOf(fields: readonly Field[], values: readonly (string | null)[]): Row {
+  const row: Record<string, unknown> = {};
+  for (let i = 0; i < fields.length; i += 1) {
+    const { name, dataTypeID: type } = fields[i] as Field;
+    const value = values[i] as string | null;
+    if (value !== null && (type === OID.bigint || type === OID.int)) row[name] = Number(value);
+    else row[name] = value !== null && type === OID.boolean ? value === "t" : value;
+  }
+  return row;
 }
 
 /**
@@ -58,35 +127,23 @@ function queryAsText(client: PostgresClient, query: object): ReturnType<Postgres
  * the old generation, which keeps the rows in memory until a full collection.
  */
 function untimed(client: PostgresClient): { readonly query_timeout: number } | undefined {
-  const { connectionParameters } = client as Driver;
+  const { connectionParameters } = client as {
+    readonly connectionParameters?: { readonly query_timeout?: number | false };
+  };
   const mayTimeOut = connectionParameters === undefined || connectionParameters.query_timeout;
   return mayTimeOut ? { query_timeout: UNLIMITED_MS } : undefined;
 }
-
-const OID = { boolean: 16, bigint: 20, int: 23 };
-
-/**
- * Decodes a column value, in place of the application's type parsers. A `bigint` becomes a number,
- * which is safe for instants and counts.
- */
-function decode(type: number, value: string): unknown {
-  if (type === OID.bigint || type === OID.int) return Number(value);
-  return type === OID.boolean ? value === "t" : value;
-}
-
-const TYPES = { getTypeParser: (type: number) => (value: string) => decode(type, value) };
 
 const namesByText = new Map<string, string>();
 
 /**
  * The name of the prepared statement for `text`. It is a hash of the text, so it means the same to
- * everyone who shares a connection. The suffix avoids the names that other releases prepare without
- * `pg` knowing.
+ * everyone who shares a connection. The suffix avoids the names that other releases prepare.
  */
 function nameOf(text: string): string {
   let name = namesByText.get(text);
   if (name === undefined) {
-    name = `mesh_${createHash("sha1").update(text).digest("hex").slice(0, 24)}_pg`;
+    name = `mesh_${createHash("sha1").update(text).digest("hex").slice(0, 24)}_all`;
     namesByText.set(text, name);
   }
   return name;

@@ -1,5 +1,5 @@
 import { isStoreError, StoreError } from "../../errors/errors.ts";
-import type { Exec, Row, Statement } from "../database.ts";
+import type { Exec, ExecAll, Statement } from "../database.ts";
 import { isEncodingError, unstorableArgument } from "../encoding-errors.ts";
 import { INDEX_ORDER } from "../sql/builder.ts";
 import { PINNED_PLAN } from "../sql/postgres-dialect.ts";
@@ -7,7 +7,7 @@ import { disconnectionError } from "./connection-errors.ts";
 import { noResponse, READ_ONLY, severityOf, sqlStateOf } from "./errors.ts";
 import { OWN_TRANSACTION } from "./migrator/table-lock.ts";
 import type { PostgresClient, Timeouts } from "./pool.ts";
-import { type Result, sendCommands, sendStatement } from "./query.ts";
+import { type Result, sendCommand, sendStatements } from "./query.ts";
 import { WARNINGS, withConfirmedCommit } from "./replication.ts";
 import { asParameter } from "./transaction.ts";
 import { runUntimed } from "./untimed-command.ts";
@@ -15,9 +15,10 @@ import { withTimeout } from "./waiting.ts";
 
 /** Transactions on one client, one at a time. No setting outlives its call. */
 export interface Session {
-  /** Commits one statement, in three round trips. */
+  /** Commits one statement, with the session's timeouts, in one round trip. */
   readonly exec: Exec;
-  /** Commits one statement in one round trip, without a transaction block or settings. */
+  readonly execAll: ExecAll;
+  /** Like `exec`, without a transaction block or settings. */
   readonly execBare: Exec;
   readonly timeouts: Timeouts;
   /** Commits everything that `body` sends, or nothing. `body` may be called again. */
@@ -41,33 +42,42 @@ const RECOVERY_MS = 1_000;
 /** An empty query, which is allowed also in a transaction that has failed. */
 const PING = "-- ping";
 /** Our statements rely on row locks and on seeing what was committed while they waited. */
-const BEGIN = "begin isolation level read committed";
+const BEGIN: Statement = ["begin isolation level read committed", []];
+const COMMIT: Statement = ["commit", []];
 const MARK = `pg_advisory_xact_lock_shared(${OWN_TRANSACTION})`;
 
 /**
  * Builds one statement that applies all these settings until the end of the transaction, and
  * returns no rows.
  */
-function setLocal(settings: Readonly<Record<string, string | number>>, ...more: string[]): string {
+function setLocal(
+  settings: Readonly<Record<string, string | number>>,
+  ...more: string[]
+): Statement {
   const calls = Object.entries(settings).map(
     ([name, value]) => `set_config('${name}', '${value}', true)`,
   );
-  return `select where concat(${[...calls, ...more].join(", ")}) is null`;
+  return [`select where concat(${[...calls, ...more].join(", ")}) is null`, []];
 }
 
-const planOf = (text: string) => (text.endsWith(INDEX_ORDER) ? PINNED_PLAN : undefined);
+const PIN_PLAN = /* @__PURE__ */ setLocal(PINNED_PLAN);
+
+/** By timeouts, because a statement's name is looked up by its text. */
+const limitsByTimeouts = /* @__PURE__ */ new WeakMap<Timeouts, Statement>();
+
+/** The statement that sets a transaction's timeouts, and marks it as one of the store. */
+function limitsOf(timeouts: Timeouts): Statement {
+  const { lockMs: lock_timeout, statementMs: statement_timeout } = timeouts;
+  const limits =
+    limitsByTimeouts.get(timeouts) ??
+    setLocal({ lock_timeout, statement_timeout, ...IDLE_TIMEOUT, ...WARNINGS }, MARK);
+  limitsByTimeouts.set(timeouts, limits);
+  return limits;
+}
 
 const isFatal = (error: unknown): boolean => /^(FATAL|PANIC)$/.test(severityOf(error) ?? "");
 
 export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared = false): Session {
-  const limits = {
-    lock_timeout: timeouts.lockMs,
-    statement_timeout: timeouts.statementMs,
-    ...IDLE_TIMEOUT,
-    ...WARNINGS,
-  };
-  const begin = (plan?: typeof PINNED_PLAN): string =>
-    `${BEGIN}; ${setLocal({ ...limits, ...plan }, MARK)}`;
   let isBroken = false;
   /**
    * Whether the connection is gone after this error. Only a ping can tell in general: the severity
@@ -76,7 +86,7 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
   const isLostAfter = async (error: unknown): Promise<boolean> => {
     if (isFatal(error)) return true;
     try {
-      await withTimeout(sendCommands(client, PING), RECOVERY_MS, () => error);
+      await withTimeout(sendCommand(client, PING), RECOVERY_MS, () => error);
       return false;
     } catch (failure) {
       isBroken = true;
@@ -103,46 +113,52 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
         return noResponse(timeoutMs);
       }),
     ).catch(classify);
-  const command = (text: string, timeoutMs?: number): Promise<Result> =>
-    timed(() => sendCommands(client, text), timeoutMs);
-  const send = ([text, values]: Statement): Promise<readonly Row[]> => {
-    const encoded = values.map(asParameter);
-    return timed(() => sendStatement(client, [text, encoded], isPrepared));
+  /** Sends `statements` between `before` and `after`, and returns the results from them on. */
+  const send = async (
+    before: readonly Statement[],
+    statements: readonly Statement[],
+    after: readonly Statement[] = [],
+  ): Promise<readonly Result[]> => {
+    const own = statements.map(([text, values]): Statement => [text, values.map(asParameter)]);
+    const pin = own.some(([text]) => text.endsWith(INDEX_ORDER)) ? [PIN_PLAN] : [];
+    const options = { isPrepared, shown: own[0] as Statement };
+    const all = [...before, ...pin, ...own, ...after];
+    const results = await timed(() => sendStatements(client, all, options));
+    return results.slice(before.length + pin.length);
   };
+  // The server applies the timeouts before it parses the next statement, which can wait for a lock.
+  const begin = [BEGIN, limitsOf(timeouts)];
   const rollBack = async (error: unknown): Promise<never> => {
     // Discard a read-only client without a rollback. Closing it in mid-transaction makes a pooler
     // discard its server connection too.
     isBroken ||= sqlStateOf(error) === READ_ONLY;
     if (!isBroken) {
-      await command("rollback", RECOVERY_MS).catch(() => {
+      await timed(() => sendCommand(client, "rollback"), RECOVERY_MS).catch(() => {
         isBroken = true;
       });
     }
     throw error;
   };
-  const commitOne = async (statement: Statement): Promise<readonly Row[]> => {
-    // Set the timeouts in an earlier round trip, because a statement already waits for table locks
-    // while it is parsed.
-    await command(begin(planOf(statement[0])));
-    const rows = await send(statement);
-    await command("commit");
-    return rows;
+  const execAll: ExecAll = async (statements) => {
+    const results = await send(begin, statements, [COMMIT]).catch(rollBack);
+    return statements.map((_, i) => (results[i] as Result).rows);
   };
-  const exec: Exec = (...statement) => commitOne(statement).catch(rollBack);
-  const execBare: Exec = async (...statement) =>
-    send(statement).catch((error) => {
+  const exec: Exec = async (...statement) => (await execAll([statement]))[0] ?? [];
+  const execBare: Exec = async (...statement) => {
+    const [result] = await send([], [statement]).catch((error) => {
       isBroken ||= sqlStateOf(error) === READ_ONLY;
       throw error;
     });
+    return (result as Result).rows;
+  };
   const transact = async <T>(body: (exec: Exec) => Promise<T>): Promise<T> => {
-    await command(begin());
-    const result = await body(async (text, values) => {
-      const plan = planOf(text);
-      if (plan) await command(setLocal(plan));
-      return send([text, values]);
-    });
+    // The transaction begins in the round trip of its first statement.
+    const unsent = [...begin];
+    const result = await body(
+      async (...statement) => ((await send(unsent.splice(0), [statement]))[0] as Result).rows,
+    );
     // PostgreSQL answers a commit with ROLLBACK if `body` has swallowed a statement's error.
-    if ((await command("commit")).command === "ROLLBACK") {
+    if ((await send(unsent, [COMMIT]))[0]?.command === "ROLLBACK") {
       const help = "look for the failed statement in the server's log";
       throw new StoreError("failed", "PostgreSQL rolled back the transaction", help);
     }
@@ -161,6 +177,7 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
   };
   return {
     exec,
+    execAll,
     execBare,
     timeouts,
     transact: (body) => transact(body).catch(rollBack),

@@ -5,18 +5,8 @@
 import { StoreError } from "../../errors/errors.ts";
 import { sqlStateOf } from "./errors.ts";
 import { leavePipelineMode, type PostgresClient } from "./pool.ts";
-import { sendCommands } from "./query.ts";
+import { sendCommand, type Wire } from "./query.ts";
 import { clearTimer, setTimer, UNLIMITED_MS } from "./waiting.ts";
-
-/** The protocol messages that `pg` offers to a custom query, such as a cursor. */
-interface Wire {
-  readonly stream: { destroy(): void };
-  parse(message: { text: string }): void;
-  bind(message: object): void;
-  execute(message: object): void;
-  flush(): void;
-  sync(): void;
-}
 
 /**
  * A query fragment for the rows of the timeout settings. It reads `pg_settings`, because
@@ -54,7 +44,7 @@ const FLUSH_MS = 15_000;
 export async function runUntimed(client: PostgresClient, text: string): Promise<void> {
   // In pipeline mode, pg refuses custom queries. No other query is pending on this client.
   const restoreMode = leavePipelineMode(client);
-  const send = (sql: string) => sendCommands(client, sql);
+  const send = (sql: string) => sendCommand(client, sql);
   const hasTimeouts = (await send(LIST_ACTIVE)).rows.length > 0;
   // An ordinary round trip works with every pooler, so it is used wherever it is enough.
   if (!hasTimeouts) await send(text);

@@ -112,6 +112,11 @@ export function sqliteDatabase(
     now,
     writers: 1,
     exec,
+    // Reads of one tick share a snapshot, and do not wait for the write lock.
+    execAll: (statements) =>
+      statements.every(([text]) => isRead(text))
+        ? Promise.all(statements.map((statement) => exec(...statement)))
+        : transact((send) => Array.fromAsync(statements, (statement) => send(...statement))),
     urgent: exec,
     transact,
     async sendAll(exec, statements, topics) {

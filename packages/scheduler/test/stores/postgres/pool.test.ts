@@ -25,11 +25,19 @@ async function storeOnVirtualTime(pool: PostgresPool) {
 
 const HOUR = 3_600_000;
 
+/** A `query` method that gives each statement this result, or no response without one. */
+const responding =
+  (resultOf: () => object | undefined) =>
+  ({ callback }: { callback?: (error: null, results: object[]) => void }) => {
+    const result = resultOf();
+    if (result === undefined) return new Promise(() => undefined);
+    callback?.(null, Array(9).fill(result));
+    return Promise.resolve(result);
+  };
+
 /** A client that only returns the time, an hour ahead of this process. */
 class FakeClient extends EventEmitter {
-  async query(): Promise<{ rows: unknown[]; command?: string }> {
-    return { rows: [{ at: (Date.now() + HOUR) / 1000 }] };
-  }
+  query = responding(() => ({ rows: [{ at: (Date.now() + HOUR) / 1000 }] }));
   release() {}
 }
 
@@ -75,7 +83,7 @@ it("leases are renewed although the listen connection stops responding", async (
     connect(callback) {
       const client = new FakeClient();
       const isOld = !isSilent;
-      client.query = () => (isSilent && isOld ? new Promise(() => undefined) : respond());
+      client.query = responding(() => (isSilent && isOld ? undefined : { rows: [row] }));
       callback(undefined, client as unknown as PostgresClient);
     },
   };
@@ -90,7 +98,7 @@ it("leases are renewed although the listen connection stops responding", async (
 
 it("a transaction that the server rolls back without an error is rejected", async () => {
   const pool = poolOf((client, checkOut) => {
-    client.query = async () => ({ rows: [], command: "ROLLBACK" });
+    client.query = responding(() => ({ rows: [], command: "ROLLBACK" }));
     checkOut();
   });
   await expect(postgresStore(pool).database?.transact(async () => 1)).rejects.toThrow(
