@@ -74,7 +74,7 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
   "ended-schedule-blocks-sync": inScheduler("schedules/owners", ", { allowEnded: true }"),
   "history-limit-exceeded": inScheduler(
     "jobs/history-limits",
-    "await store.listOldRuns({ scheduleUid, outcome, keep, limit: PAGE })",
+    "await store.listOldRuns(left, share)",
     "[]",
   ),
   "child-wakes-no-parent": inScheduler("jobs/notices", "calls.length === 0", "true"),

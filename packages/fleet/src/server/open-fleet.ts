@@ -164,6 +164,7 @@ function startControllers(fleet: Fleet, notifier: Notifier): ReadonlyMap<string,
   start("deadlines", () => maintainJobs(fleet));
   start("waiting", unschedulableReporter(fleet));
   start("retention", pruner(fleet));
+  loops.set("history", scheduler.schedules.startTrimmer());
   if (notifier.hasReceivers) start("problems", () => scanProblems(fleet, notifier));
   notifier.start(start);
   return loops;

@@ -4,9 +4,11 @@ import { overdueSince } from "@mesh/views";
 import { mergedTest, mergesBehindRuns } from "../inspect/merged-occurrences.ts";
 import { FAILURE_WINDOW_MS } from "../inspect/open-failures.ts";
 import { explainTurn } from "../inspect/why-job.ts";
+import { startTrimmer } from "../jobs/history-limits.ts";
 import type { LedgerRecord, ScheduleKey, ScheduleRecord } from "../model/records.ts";
 import { runKeysOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
+import type { Loop } from "../runtime/loop.ts";
 import type { CronJob, Edited } from "../schedules/edit.ts";
 import {
   applySchedule,
@@ -65,6 +67,8 @@ export interface ScheduleOperations {
   skipToNow(): Promise<number>;
   /** Returns a function that evaluates due schedules and returns when to call it again. */
   ticker(): () => Promise<Instant | undefined>;
+  /** Applies history limits in the background. Until then, a call that ends a run applies them. */
+  startTrimmer(): Loop;
   /** Lists schedules by namespace and name. */
   list(filter: ScheduleFilter): Promise<readonly ScheduleRecord[]>;
   /** Lists the keys of all schedules. */
@@ -121,6 +125,7 @@ export function scheduleOperations(runtime: Runtime, sql: ControlPlaneSql): Sche
     previewRemoval: (key) => previewRemoval(runtime, key),
     skipToNow: () => restoreSchedules(runtime),
     ticker: () => scheduleDecider(runtime),
+    startTrimmer: () => startTrimmer(runtime),
     list: (filter) => store.listSchedules(filter),
     keys: () => sql.query(sql.scheduleKeys, []),
     async load(uids) {

@@ -1,54 +1,139 @@
+// The end of a run only notes its schedule in memory. A pass then deletes the old runs of a page of
+// noted schedules, in a number of statements that does not depend on the size of the page. A crash
+// loses the notes, and leaves those runs to the schedule's next run or to retention.
+
+import type { Instant } from "@mesh/input";
+import { isStateError } from "@mesh/jobs";
+import { isStoreError } from "../errors/errors.ts";
 import { factsOf, historyOf, type RunHistory } from "../model/job-state.ts";
-import { type JobWrite, keyText, type ScheduleChange } from "../model/records.ts";
+import { type JobRecord, type JobWrite, keyText, type ScheduleChange } from "../model/records.ts";
 import { removal } from "../model/writes.ts";
+import { systemClock } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { type Loop, noteFailure, startLoop } from "../runtime/loop.ts";
 import { unlockedOf } from "../stores/batches.ts";
-import { isCutBySize } from "../stores/listing.ts";
+import { isCutBySize, type OldRunFilter, outcomeOfRun } from "../stores/listing.ts";
 import { heldKeys, latestRunKeys } from "./retention.ts";
 
-/** Old runs are deleted in a bounded number of pages, so that other work does not wait long. */
-const PAGE = 200;
-const MAX_PAGES = 25;
+/** The schedules of one page, and the most runs that one statement reads for all of them. */
+const PAGE = 250;
+const MAX_READ = 1_000;
+/** The most runs with one outcome that a pass examines for a schedule. */
+const MAX_EXAMINED = 5_000;
+/** The least time between two pages that are not full, so that a stream of runs shares them. */
+const PAUSE_MS = 200;
 
-/** Applies the history limits of the schedules whose runs these writes have ended. */
-export async function applyHistoryLimits(
-  runtime: Runtime,
-  writes: readonly JobWrite[],
-): Promise<void> {
-  const { store } = runtime;
-  const limits = new Map<string, RunHistory | undefined>();
-  for (const { endsRun, before } of writes) {
-    if (endsRun && before.scheduleUid) limits.set(before.scheduleUid, factsOf(before).history);
-  }
-  // A schedule's current limits replace those stored with its run, which remain in use only if the
-  // schedule was removed.
-  for (const { uid, state } of await store.loadSchedules([...limits.keys()])) {
-    limits.set(uid, readHistory(state));
-  }
-  for (const [uid, history] of limits) await deleteOldRuns(runtime, uid, history);
+/** A schedule's uid, and the limits to apply if the schedule has been removed. */
+type Note = readonly [string, RunHistory | undefined];
+
+/** Notes the schedules whose runs these writes have ended. */
+export function noteEndedRuns(runtime: Runtime, writes: readonly JobWrite[]): Promise<void> {
+  const notes = writes.flatMap(({ endsRun, before }): Note[] =>
+    endsRun && before.scheduleUid ? [[before.scheduleUid, factsOf(before).history]] : [],
+  );
+  return addNotes(runtime, notes);
 }
 
 /**
- * Applies history limits after schedule decisions that ended a run, or that may follow an edit that
- * lowered a limit. The latter is skipped if the decision created a run, whose end applies them.
+ * Notes the schedules whose decisions ended a run, or may follow an edit that lowered a limit. The
+ * latter is skipped if the decision created a run, whose end notes the schedule.
  */
-export async function applyLimitsOfDecided(
-  runtime: Runtime,
-  changes: readonly ScheduleChange[],
-): Promise<void> {
-  for (const { record, jobs, writes = [] } of changes) {
-    if (record.problem !== undefined || record.deletedAt !== undefined) continue;
+export function noteDecided(runtime: Runtime, changes: readonly ScheduleChange[]): Promise<void> {
+  const notes = changes.flatMap(({ record, jobs, writes = [] }): Note[] => {
+    if (record.problem !== undefined || record.deletedAt !== undefined) return [];
     const state = JSON.parse(record.state);
+    const history = historyOf(state);
     const mayBeLowered = state.generation > 1 && jobs?.length === 0;
-    if (mayBeLowered || writes.some(({ endsRun }) => endsRun)) {
-      await deleteOldRuns(runtime, record.uid, historyOf(state));
+    const mayExceed = mayBeLowered || writes.some(({ endsRun }) => endsRun);
+    return history && mayExceed ? [[record.uid, history]] : [];
+  });
+  return addNotes(runtime, notes);
+}
+
+/** Starts the loop that trims the noted schedules. Its `stop` trims those that are left. */
+export function startTrimmer(runtime: Runtime): Loop {
+  const { store, untrimmed } = runtime;
+  let notBefore = 0;
+  const pass = async (): Promise<Instant | undefined> => {
+    if (untrimmed.schedules.size === 0) return undefined;
+    const pauseMs = Math.ceil(notBefore - systemClock.elapsed());
+    if (pauseMs > 0) return store.now() + pauseMs;
+    const isFull = (await trimPage(runtime)) === PAGE;
+    notBefore = isFull ? 0 : systemClock.elapsed() + PAUSE_MS;
+    return store.now();
+  };
+  const loop = startLoop(runtime, pass);
+  untrimmed.wakers.add(loop.wake);
+  return {
+    wake: loop.wake,
+    async stop() {
+      untrimmed.wakers.delete(loop.wake);
+      await loop.stop();
+      await trimAll(runtime).catch((error) => noteFailure(runtime, pass, error));
+      runtime.failing.delete(pass);
+    },
+  };
+}
+
+/** Without a loop, as in a script that cancels a run, the caller waits for the pass. */
+async function addNotes(runtime: Runtime, notes: readonly Note[]): Promise<void> {
+  if (notes.length === 0) return;
+  const { schedules, wakers } = runtime.untrimmed;
+  const wasEmpty = schedules.size === 0;
+  for (const [uid, history] of notes) schedules.set(uid, history);
+  if (wakers.size === 0) await trimAll(runtime);
+  else if (wasEmpty) for (const wake of wakers) wake();
+}
+
+/** Trims the schedules that are noted now, including those of a page in progress. */
+async function trimAll(runtime: Runtime): Promise<void> {
+  let left = runtime.untrimmed.schedules.size;
+  do {
+    await trimPage(runtime);
+    left -= PAGE;
+  } while (left > 0);
+}
+
+/** Trims the schedules that were noted first, and returns their number. */
+function trimPage(runtime: Runtime): Promise<number> {
+  const { schedules, exclusively } = runtime.untrimmed;
+  return exclusively(async () => {
+    const page = new Map(schedules.entries().take(PAGE));
+    // A run that ends during the pass notes its schedule again.
+    for (const uid of page.keys()) schedules.delete(uid);
+    try {
+      if (page.size > 0) await deleteOldRuns(runtime, await filtersOf(runtime, page));
+    } catch (error) {
+      // Any other error would recur, and hold back the schedules that are noted later.
+      if (isStoreError(error)) {
+        for (const [uid, history] of page) if (!schedules.has(uid)) schedules.set(uid, history);
+      }
+      throw error;
     }
+    return page.size;
+  });
+}
+
+/** One filter for each limit. A schedule's current limits replace those that were noted. */
+async function filtersOf(
+  { store }: Runtime,
+  noted: ReadonlyMap<string, RunHistory | undefined>,
+): Promise<readonly OldRunFilter[]> {
+  const limits = new Map(noted);
+  for (const { uid, state } of await store.loadSchedules([...noted.keys()])) {
+    limits.set(uid, readHistory(state));
   }
+  return [...limits].flatMap(([scheduleUid, history]) =>
+    (["succeeded", "failed"] as const).flatMap((outcome) => {
+      const keep = history?.[outcome];
+      return keep === undefined ? [] : { scheduleUid, outcome, keep };
+    }),
+  );
 }
 
 /**
  * The history limits of a stored schedule, or undefined if it cannot be read. That error is
- * reported when the schedule is decided, and must not keep its runs from ending.
+ * reported when the schedule is decided.
  */
 function readHistory(state: string): RunHistory | undefined {
   try {
@@ -58,27 +143,45 @@ function readHistory(state: string): RunHistory | undefined {
   }
 }
 
-async function deleteOldRuns(
-  runtime: Runtime,
-  scheduleUid: string,
-  history: RunHistory | undefined,
-): Promise<void> {
+/** Each round reads an equal share of runs for each filter, and repeats those that fill theirs. */
+async function deleteOldRuns(runtime: Runtime, filters: readonly OldRunFilter[]): Promise<void> {
   const { store } = runtime;
-  for (const outcome of ["succeeded", "failed"] as const) {
-    let keep = history?.[outcome];
-    if (keep === undefined) continue;
-    for (let page = 0; page < MAX_PAGES; page += 1) {
-      const old = await store.listOldRuns({ scheduleUid, outcome, keep, limit: PAGE });
-      // Keep the latest run even if a cancelled run or a backfill is newer, unless the limit is 0.
-      const latest = history?.[outcome] === 0 ? [] : await latestRunKeys(runtime, old);
-      const held = new Set([...(await heldKeys(store, old)), ...latest]);
-      const free = await unlockedOf(
-        store,
-        old.filter((run) => !held.has(keyText(run))),
-      );
-      if (free.length > 0) await store.saveJobs(free.map(removal));
-      keep += old.length - free.length;
-      if (old.length < PAGE && !isCutBySize(old)) break;
-    }
+  const keepsNone = new Set(filters.filter(({ keep }) => keep === 0).map(keyOfFilter));
+  let left = filters.map((filter) => ({ ...filter, examined: 0 }));
+  while (left.length > 0) {
+    const share = Math.floor(MAX_READ / left.length);
+    const old = await store.listOldRuns(left, share);
+    // Keep the latest run even if a cancelled run or a backfill is newer, unless the limit is 0.
+    const mayBeLatest = old.filter((run) => !keepsNone.has(filterKeyOfRun(run)));
+    const latest = await latestRunKeys(runtime, mayBeLatest);
+    const held = await heldKeys(store, old);
+    const unneeded = old.filter((run) => !held.has(keyText(run)) && !latest.has(keyText(run)));
+    const writes = (await unlockedOf(store, unneeded)).flatMap(removalIfReadable);
+    if (writes.length > 0) await store.saveJobs(writes);
+
+    const removed = new Set(writes.map(({ before }) => before));
+    const byFilter = Map.groupBy(old, filterKeyOfRun);
+    const isCut = isCutBySize(old);
+    left = left.flatMap((filter) => {
+      const own = byFilter.get(keyOfFilter(filter)) ?? [];
+      const examined = filter.examined + own.length;
+      if ((own.length < share && !isCut) || examined >= MAX_EXAMINED) return [];
+      const keep = filter.keep + own.filter((run) => !removed.has(run)).length;
+      return { ...filter, keep, examined };
+    });
+  }
+}
+
+const keyOfFilter = ({ scheduleUid, outcome }: OldRunFilter): string => `${scheduleUid} ${outcome}`;
+
+const filterKeyOfRun = (run: JobRecord): string => `${run.scheduleUid} ${outcomeOfRun(run)}`;
+
+/** A run that a newer release wrote must not keep the rest of its page from being deleted. */
+function removalIfReadable(run: JobRecord): JobWrite | readonly [] {
+  try {
+    return removal(run);
+  } catch (error) {
+    if (isStateError(error)) return [];
+    throw error;
   }
 }

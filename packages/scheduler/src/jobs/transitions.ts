@@ -29,7 +29,7 @@ import type { InternalStore } from "../stores/store.ts";
 import { archiveAttempts, hasLongHistory } from "./attempts.ts";
 import { unblockDuringPause } from "./blocked-runs.ts";
 import { failsForGood, withFollowUp } from "./follow-up.ts";
-import { applyHistoryLimits } from "./history-limits.ts";
+import { noteEndedRuns } from "./history-limits.ts";
 
 /** A Job with the event that is to be sent to it. */
 export interface PendingEvent {
@@ -108,7 +108,7 @@ export async function sendEvents(
     const ofSchedules = writes
       .concat(conflicts.flatMap(({ pending }) => pending.completion ?? []))
       .filter(scheduleWokenBy);
-    await applyHistoryLimits(runtime, ofSchedules);
+    await noteEndedRuns(runtime, ofSchedules);
     await unblockDuringPause(store, ofSchedules);
     const blocked = writes.filter(({ before }) => isBlocked(before) && factsOf(before).after);
     if (blocked.length > 0) await forgetEdges(store, blocked);

@@ -1,5 +1,5 @@
 import { unblockDuringPause } from "../jobs/blocked-runs.ts";
-import { applyHistoryLimits } from "../jobs/history-limits.ts";
+import { noteEndedRuns } from "../jobs/history-limits.ts";
 import { isSameJob } from "../jobs/transitions.ts";
 import { jobEvents } from "../model/events.ts";
 import { factsOf, readJob } from "../model/job-state.ts";
@@ -114,6 +114,6 @@ async function finish(runtime: Runtime, cancellations: readonly Cancellation[]):
     }
   }
   const writes = cancellations.map(({ write }) => write);
-  await applyHistoryLimits(runtime, writes);
+  await noteEndedRuns(runtime, writes);
   await unblockDuringPause(store, writes);
 }

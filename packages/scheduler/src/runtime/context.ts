@@ -9,7 +9,7 @@ import type {
   WorkDefinition,
 } from "../model/handler.ts";
 import type { EnqueueOptions, WorkByName } from "../model/handler-context.ts";
-import type { JobFacts } from "../model/job-state.ts";
+import type { JobFacts, RunHistory } from "../model/job-state.ts";
 import type { JobRecord, KeptRecords } from "../model/records.ts";
 import type { WorkSpec } from "../model/spec.ts";
 import type { Scrub } from "../model/values.ts";
@@ -19,6 +19,7 @@ import type { HandlerRecord } from "../stores/flow.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
 import type { InternalStore } from "../stores/store.ts";
 import type { EventListener } from "./listener.ts";
+import type { Mutex } from "./mutex.ts";
 
 /** What all parts of a scheduler share. */
 export interface Runtime {
@@ -42,11 +43,22 @@ export interface Runtime {
   readonly newId: () => string;
   /** The passes that failed when they last ran: together they are one outage of the store. */
   readonly failing: Set<unknown>;
+  readonly untrimmed: Untrimmed;
   readonly recorder?: Recorder | undefined;
   /** Present for requests to a dashboard that hides fields. */
   readonly redactor?: Redactor | undefined;
   /** Present where OpenTelemetry is installed. */
   readonly telemetry?: Telemetry | undefined;
+}
+
+/** The schedules that may have more finished runs than their history limits allow. */
+export interface Untrimmed {
+  /** By uid, the limits to apply if the schedule has been removed. */
+  readonly schedules: Map<string, RunHistory | undefined>;
+  /** Each wakes a loop that trims them. */
+  readonly wakers: Set<() => void>;
+  /** Serializes the passes, so that a caller can wait for a page that another one has taken. */
+  readonly exclusively: Mutex;
 }
 
 export type HandlerCalls = Record<

@@ -1,5 +1,5 @@
 import type { Instant } from "@mesh/input";
-import { applyLimitsOfDecided } from "../jobs/history-limits.ts";
+import { noteDecided } from "../jobs/history-limits.ts";
 import { shareKeepDays } from "../jobs/keep-days.ts";
 import { decisionEvents, type SchedulerEvent } from "../model/events.ts";
 import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/records.ts";
@@ -49,7 +49,7 @@ export function scheduleDecider(runtime: Runtime): () => Promise<Instant | undef
     // Another process may have decided everything meanwhile: then nothing happened here.
     if (count > 0) {
       for (const event of events) emit(event);
-      await applyLimitsOfDecided(runtime, changes);
+      await noteDecided(runtime, changes);
       for (const { record } of changes) {
         if (record.deletedAt !== undefined) await cancelUnstartedRuns(runtime, record);
       }

@@ -1,3 +1,4 @@
+import { startTrimmer } from "../jobs/history-limits.ts";
 import { applyDeadlines, applyRetention, EXPIRY_LAG_MS, unknownWork } from "../jobs/maintenance.ts";
 import { startResolver } from "../jobs/resolver.ts";
 import type { Handler } from "../model/handler.ts";
@@ -55,14 +56,19 @@ export function workerOptions(
   };
 }
 
-/** Starts an enlisted worker, with the loop that keeps its limits and defaults in force. */
+/**
+ * Starts an enlisted worker, with the loop that keeps its limits and defaults in force, and the one
+ * that applies history limits after its runs.
+ */
 export function startEnlisted(runtime: Runtime, options: WorkerOptions): EnlistedWorker {
   const worker = startWorker(runtime, options);
   const loop = startLoop(runtime, worker.reconcile);
+  const trimmer = startTrimmer(runtime);
   return {
     ...worker,
     reconcileSoon: loop.wake,
-    stop: (drainMs) => worker.stop(drainMs).finally(loop.stop),
+    stop: (drainMs) =>
+      worker.stop(drainMs).finally(() => Promise.all([loop.stop(), trimmer.stop()])),
   };
 }
 

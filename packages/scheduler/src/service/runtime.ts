@@ -10,6 +10,7 @@ import { waitAtMost } from "../runtime/clock.ts";
 import type { Definitions, Runtime } from "../runtime/context.ts";
 import { timedId } from "../runtime/ids.ts";
 import { eventListener } from "../runtime/listener.ts";
+import { mutex } from "../runtime/mutex.ts";
 import { type InternalStore, internalOf } from "../stores/store.ts";
 import { createRecorder } from "../worker/recorder.ts";
 import type { SchedulerOptions } from "./options.ts";
@@ -54,6 +55,7 @@ export function runtimeOf(
     },
     newId: () => timedId(store.now()),
     failing: new Set(),
+    untrimmed: { schedules: new Map(), wakers: new Set(), exclusively: mutex() },
   };
 }
 

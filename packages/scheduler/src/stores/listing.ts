@@ -124,8 +124,11 @@ export interface OldRunFilter {
   /** `failed` includes cancelled runs. */
   readonly outcome: "succeeded" | "failed";
   readonly keep: number;
-  readonly limit: number;
 }
+
+/** The history limit towards which a finished run counts. */
+export const outcomeOfRun = ({ status }: JobRecord): OldRunFilter["outcome"] =>
+  status === "succeeded" ? "succeeded" : "failed";
 
 export interface ListedRun extends Pick<ScheduleKey, "declaredName" | "key"> {
   readonly row: LedgerRecord;

@@ -218,10 +218,10 @@ export interface InternalStore extends Store {
   /** The schedules with these uids, except removed ones. */
   loadSchedules(uids: readonly string[]): Promise<readonly ScheduleRecord[]>;
   /**
-   * A schedule's finished runs beyond its history limit, newest first by creation time and id. Runs
-   * that a worker still has are omitted.
+   * For each filter, up to `limit` finished runs beyond a history limit, newest first by creation
+   * time and id. Runs that a worker still has are omitted.
    */
-  listOldRuns(filter: OldRunFilter): Promise<readonly JobRecord[]>;
+  listOldRuns(filters: readonly OldRunFilter[], limit: number): Promise<readonly JobRecord[]>;
   /**
    * The ledger rows of successful runs. The result has at least the rows of these occurrences, and
    * each schedule's latest success after them that is not a rerun or a backfill.

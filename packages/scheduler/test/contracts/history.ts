@@ -3,7 +3,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { type CronJobInput, createScheduler, type JobContext } from "../../src/index.ts";
 import { findOpenFailures } from "../../src/inspect/open-failures.ts";
 import type { InternalStore } from "../../src/stores/store.ts";
-import { interceptAll } from "../support/intercept.ts";
+import { intercept, interceptAll } from "../support/intercept.ts";
 import type { StoreAt } from "./flow.ts";
 
 const START = Date.UTC(2026, 9, 23);
@@ -117,6 +117,56 @@ export function historyContract(name: string, storeAt: StoreAt): void {
       await scheduler.pauseWork("a");
       for (const second of [1, 2, 3, 4]) await runAt(second);
       expect(await kept("cancelled")).toEqual([3]);
+    });
+
+    it("trims many schedules together, each to its own limits", async () => {
+      const { scheduler, each, runAt, state } = setUp(storeAt);
+      state.fails = (second) => second > 5;
+      const limitsOf = (i: number) => ({
+        successfulJobsHistoryLimit: i % 3,
+        failedJobsHistoryLimit: i % 2,
+      });
+      const list = times(270, (i) => ({ ...each, key: `k${i}` }));
+      await scheduler.sync(list, { owner: "app" });
+      await runAt(6);
+      await scheduler.sync(
+        list.map((one, i) => ({ ...one, ...limitsOf(i) })),
+        { owner: "app" },
+      );
+      await runAt(6);
+      expect((await scheduler.counts()).a).toMatchObject({ succeeded: 270, failed: 135 });
+    });
+
+    it("ends runs while old ones are being read, and `stop` trims the rest", async () => {
+      let now = START;
+      const store = storeAt(() => now);
+      const reading = Promise.withResolvers<void>();
+      const slow = intercept(store, {
+        listOldRuns: (...values) => reading.promise.then(() => store.listOldRuns(...values)),
+        // A database in memory would be lost.
+        close: async () => {},
+      });
+      const scheduler = createScheduler({ store: slow, onEvent() {} });
+      onTestFinished(() => scheduler.stop().then(store.close));
+      onTestFinished(() => reading.resolve());
+      const spec = { name: "s", everySeconds: 3600, failedJobsHistoryLimit: 1 };
+      await scheduler.apply({ ...spec, jobTemplate: { work: "a" } });
+      await scheduler.start();
+      const endRun = async () => {
+        now += 1;
+        await scheduler.cancel(await scheduler.trigger("s"));
+      };
+      const kept = async () => (await scheduler.counts()).a?.cancelled;
+      for (let i = 0; i < 3; i += 1) await endRun();
+      expect(await kept()).toBe(3);
+      reading.resolve();
+      await expect.poll(kept, { timeout: 5_000, interval: 10 }).toBe(1);
+      await endRun();
+      await scheduler.stop();
+      expect(await kept()).toBe(1);
+      // Without a worker, the call that ends a run trims.
+      await endRun();
+      expect(await kept()).toBe(1);
     });
 
     it("holds for runs that end after their schedule was removed", async () => {

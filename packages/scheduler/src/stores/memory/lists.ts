@@ -83,12 +83,14 @@ export function listMethods(tables: Tables) {
     },
     loadSchedules: async (uids) =>
       uids.flatMap((uid) => schedules.get(uid) ?? []).filter((one) => one.deletedAt === undefined),
-    listOldRuns: async ({ scheduleUid, outcome, keep, limit }) =>
-      [...jobs.values()]
-        .filter((job) => job.scheduleUid === scheduleUid && isFinished(job))
-        .filter(({ status }) => (status === "succeeded") === (outcome === "succeeded"))
-        .sort((a, b) => byCreation(b, a))
-        .slice(keep, keep + limit),
+    listOldRuns: async (filters, limit) =>
+      filters.flatMap(({ scheduleUid, outcome, keep }) =>
+        [...jobs.values()]
+          .filter((job) => job.scheduleUid === scheduleUid && isFinished(job))
+          .filter(({ status }) => (status === "succeeded") === (outcome === "succeeded"))
+          .sort((a, b) => byCreation(b, a))
+          .slice(keep, keep + limit),
+      ),
     async listSuccesses(occurrences) {
       const namespaces = new Map(occurrences.map((one) => [one.scheduleUid, one.namespace]));
       return [...ledger.values()].filter(({ scheduleUid, jobId: id = "", finalStatus }) => {

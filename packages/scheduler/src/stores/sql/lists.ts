@@ -22,6 +22,12 @@ const OCCURRENCE: Columns = [
   ["isEarliest", "is_earliest", "boolean"],
 ];
 
+const HISTORY: Columns = [
+  ["scheduleUid", "schedule_uid", "text"],
+  ["isSuccess", "is_success", "int"],
+  ["keep", "keep", "bigint"],
+];
+
 /** The read-only store calls for schedules and their runs. */
 export function listMethods(database: SqlDatabase) {
   const { exec } = database;
@@ -41,9 +47,16 @@ export function listMethods(database: SqlDatabase) {
       const rows = await exec(sql.loadSchedules, [{ columns: SCHEDULE_KEY, items }]);
       return rows.map((row) => recordOf<ScheduleRecord>(SCHEDULE, row));
     },
-    async listOldRuns({ scheduleUid, outcome, keep, limit }) {
-      const values = [scheduleUid, Number(outcome === "succeeded"), limit, keep];
-      return readListed(database, await exec(sql.listOldRuns, values));
+    async listOldRuns(filters, limit) {
+      const items = filters.map(({ scheduleUid, outcome, keep }) => ({
+        scheduleUid,
+        isSuccess: Number(outcome === "succeeded"),
+        keep,
+      }));
+      return readListed(
+        database,
+        await exec(sql.listOldRuns, [{ columns: HISTORY, items }, limit]),
+      );
     },
     async listSuccesses(occurrences) {
       if (occurrences.length === 0) return [];
@@ -80,7 +93,7 @@ export function listMethods(database: SqlDatabase) {
 /** `dueSchedules` examines this many times its limit, because it filters out some due schedules. */
 const EXAMINED_PER_DUE = 10;
 
-export function listStatements({ table, rows, outcomeHold }: SqlDialect) {
+export function listStatements({ table, rows, forEachRow, outcomeHold }: SqlDialect) {
   /**
    * An SQL condition: the run in the ledger row `l` has succeeded. It also reads the Job, because
    * the ledger records a failure at once, but a success only when the Job is deleted.
@@ -114,16 +127,20 @@ export function listStatements({ table, rows, outcomeHold }: SqlDialect) {
       ${INDEX_ORDER}`,
 
     /**
-     * Lists up to $3 finished runs of the schedule $1 beyond the newest $4, which are kept. $2 is 1
-     * for successes and 0 for the others. It is not a boolean, because PostgreSQL would rewrite a
-     * comparison with `false` into a form that does not match the index `jobs_history`.
+     * For each row of $1, lists up to $2 finished runs beyond the newest, which are kept.
+     * `isSuccess` is 1 or 0. It is not a boolean, because the index `jobs_history` has a number.
      */
-    listOldRuns: `select ${LISTED_COLUMNS}
-      from ${table("jobs")} j
-      where schedule_uid = $1 and (case when status = 'succeeded' then 1 else 0 end) = $2
-        and ${IS_FINISHED} and not ${IS_CLAIMED} and ${outcomeHold?.allows() ?? "true"}
-      order by created_at desc, id desc
-      limit $3 offset $4
+    listOldRuns: `select beyond.*
+      from ${forEachRow(
+        HISTORY,
+        `select ${LISTED_COLUMNS}
+        from ${table("jobs")} j
+        where schedule_uid = i."scheduleUid"
+          and (case when status = 'succeeded' then 1 else 0 end) = i."isSuccess"
+          and ${IS_FINISHED} and not ${IS_CLAIMED} and ${outcomeHold?.allows() ?? "true"}
+        order by created_at desc, id desc
+        limit $2 offset i."keep"`,
+      )} beyond
       ${INDEX_ORDER}`,
 
     /**
