@@ -235,6 +235,8 @@ module.exports = {
           // Test support that other workspaces share.
           "^packages/fleet/test/support/(harness|receiver)\\.ts$",
           "^packages/scheduler/test/support/(history|link|schema-file)\\.ts$",
+          // What the benchmark of features shares with the scheduler's own.
+          "^packages/scheduler/bench/queue/(peers|report|storage)\\.ts$",
         ],
       },
     },

@@ -10,6 +10,8 @@ import { peerLoader } from "./peers.ts";
 
 export type StorageKind = "postgres" | "redis" | "sqlite";
 
+type Servers = Pick<Options, "databaseUrl" | "redisUrl" | "peersFolder">;
+
 interface Storage {
   readonly location: string;
   remove(): Promise<unknown>;
@@ -37,7 +39,7 @@ export interface Fixtures {
 }
 
 export async function withFixtures<T>(
-  options: Options,
+  options: Servers,
   use: (fixtures: Fixtures) => Promise<T>,
 ): Promise<T> {
   const templates = new Map<string, Storage>();
@@ -78,7 +80,7 @@ export async function withFixtures<T>(
 }
 
 export async function withStorage<T>(
-  options: Options,
+  options: Servers,
   kind: StorageKind,
   use: (location: string) => Promise<T>,
 ): Promise<T> {
@@ -102,7 +104,7 @@ export async function delayCommits(location: string, delayMs: number): Promise<v
 }
 
 /** Returns the server's version; throws unless a new database syncs every commit. */
-export function checkPostgres(options: Options): Promise<string> {
+export function checkPostgres(options: Servers): Promise<string> {
   return withStorage(options, "postgres", async (url) => {
     for (const name of ["fsync", "synchronous_commit"]) {
       const value = await query(url, `show ${name}`);
@@ -115,7 +117,7 @@ export function checkPostgres(options: Options): Promise<string> {
 }
 
 async function createStorage(
-  options: Options,
+  options: Servers,
   kind: StorageKind,
   template = "default",
 ): Promise<Storage> {
@@ -141,7 +143,7 @@ async function createStorage(
   }
 }
 
-function removeQueue(options: Options, name: string): Promise<void> {
+function removeQueue(options: Servers, name: string): Promise<void> {
   return withRedis(options, async (redis) => {
     for await (const keys of redis.scanStream({ match: `bull:${name}[:-]*`, count: 10_000 })) {
       if (keys.length > 0) await redis.del(keys);
@@ -149,13 +151,13 @@ function removeQueue(options: Options, name: string): Promise<void> {
   });
 }
 
-function withRedis<T>(options: Options, use: (redis: Redis) => Promise<T>): Promise<T> {
+function withRedis<T>(options: Servers, use: (redis: Redis) => Promise<T>): Promise<T> {
   const client = peerLoader(options.peersFolder)("ioredis");
   const redis: Redis = new client.Redis(redisUrlOf(options), { retryStrategy: () => null });
   return use(redis).finally(() => redis.disconnect());
 }
 
-function redisUrlOf({ redisUrl }: Options): string {
+function redisUrlOf({ redisUrl }: Servers): string {
   if (redisUrl) return redisUrl;
   throw new Error(
     "no Redis server; install redis-server and use npm run bench, or leave bullmq out of --libraries",
