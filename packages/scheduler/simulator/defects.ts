@@ -143,10 +143,10 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
   "dependent-wakes-every-worker": {
     ...inScheduler(
       "jobs/resolver",
-      "if (rotation.isShared) wantsPoll",
-      "if (rotation.isShared && lockedMs === PAUSE_MS.waiting) wantsPoll",
+      "    wantsPoll = true;\n    if (!rotation",
+      "    wantsPoll = true;\n    if (retryMs > FIRST_RETRY_MS) loop.wake();\n    if (!rotation",
     ),
-    also: inScheduler("stores/sql/job-data", "edge === null", "!(await hasEdges())"),
+    also: inScheduler("stores/sql/wakes", "row?.edge !== null", "true"),
   },
   "every-member-polls": inScheduler("runtime/rotation", "if (isOnDuty(slot())) polls", "polls"),
   "every-member-claims": inScheduler(

@@ -94,6 +94,8 @@ export function postgresStore(
       (await exec(LOCK_QUEUE, [lockPrefix + work]))[0]?.is_locked === true,
     lock: (exec, works) =>
       exec(AWAIT_QUEUES, [JSON.stringify(works.map((work) => lockPrefix + work))]),
+    // No handler has an empty name, so this is no lock of a queue.
+    lockEdges: [AWAIT_QUEUES, [JSON.stringify([lockPrefix])]],
     ...batchWrites(sessions, call),
   });
   return isClockReal ? withDatabaseClock(store, clock) : store;

@@ -48,7 +48,8 @@ it.each(Object.entries(ENDINGS))(
       // Notifications arrive in order, and this one is sent after the store's.
       await producer.pauseWork(id);
       await expect.poll(() => payloads.some((text) => text.includes(`"${id}"`))).toBe(true);
-      return payloads.filter((text) => text.includes(JSON.stringify(HAS_NOTICES))).length;
+      const flag = JSON.stringify(HAS_NOTICES);
+      return payloads.filter((text) => text.startsWith("waits ") || text.includes(flag)).length;
     };
 
     await producer.enqueue({ work: "first", id: "alone", backoffLimit: 1 });

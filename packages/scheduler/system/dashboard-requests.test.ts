@@ -11,8 +11,8 @@ const KINDS = [
   {},
 ];
 const PATHS = ["queue/overview", "queue/retries", "queue/failures", "attention"];
-/** The begin with its settings, the statement, and the commit. */
-const REQUESTS_PER_CALL = 3;
+/** A statement takes one round trip, with its transaction and timeouts. */
+const REQUESTS_PER_CALL = 1;
 
 /** The requests to PostgreSQL for each path, if every handler has failed and retrying Jobs. */
 async function requestsWith(handlers: number): Promise<Record<string, number>> {

@@ -4,12 +4,15 @@ import { factsOf, readJob } from "../model/job-state.ts";
 import { isBlocked } from "../model/phase.ts";
 import { type JobRecord, type JobWrite, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { Edge, EdgeState, SpentEdge } from "../stores/job-data.ts";
+import { type Edge, type EdgeState, isFinalEdge } from "../stores/job-data.ts";
 import type { InternalStore } from "../stores/store.ts";
+import type { Dependent, PendingWork, SpentEdge } from "../stores/wakes.ts";
 import { unblock } from "./blocked-runs.ts";
 import { endOf, type PendingEvent, sendEvents } from "./transitions.ts";
 
 // Applies `decideDependencies` to Jobs with `after`.
+
+const PAGE = 500;
 
 type Decision = ReturnType<typeof decideDependencies>;
 
@@ -30,56 +33,58 @@ const decide = (job: JobRecord, edges: readonly EdgeState[]): Decision =>
     factsOf(job).onDependencyFailure,
   );
 
+/** Decides a page of the Jobs whose dependencies have ended. */
+export async function followEdges(
+  runtime: Runtime,
+): Promise<{ readonly hasChanged: boolean; readonly left: PendingWork }> {
+  const { wakes } = runtime.store;
+  const { dependents, hasChanged } = await wakes.settle(PAGE);
+  const { left } = await wakes.commit(await decideBlocked(runtime, dependents));
+  return { hasChanged: hasChanged || dependents.length > 0, left };
+}
+
 /**
- * Unblocks, fails or cancels each blocked Job that need not wait any longer for its dependencies.
- * Dependency edges are deleted last, so it is safe to repeat after a crash. Returns the keys of the
- * Jobs whose write had a version conflict.
+ * Fails or cancels each blocked Job that its dependencies have ended, and returns the change that
+ * unblocks those which may start. Edges are deleted last, so it is safe to repeat after a crash.
+ * `conflicts` has the keys of the Jobs whose end had a version conflict.
  */
 export async function decideBlocked(
   runtime: Runtime,
-  jobs: readonly JobRecord[],
-  settled: readonly Edge[] = [],
-): Promise<ReadonlySet<string>> {
+  dependents: readonly Dependent[],
+): Promise<{
+  readonly writes: readonly JobWrite[];
+  readonly edges: readonly SpentEdge[];
+  readonly conflicts: readonly string[];
+}> {
   const { store } = runtime;
-  const { jobData } = store;
-  const blocked = jobs.filter((job) => isBlocked(job) && factsOf(job).after);
-  const edges = Map.groupBy(blocked.length > 0 ? await jobData.dependencies(blocked) : [], keyText);
   const at = store.now();
-  const unblocks: JobWrite[] = [];
+  const writes: JobWrite[] = [];
   const endings: PendingEvent[] = [];
-  const spent: SpentEdge[] = settled.filter((edge) => !edges.has(keyText(edge)));
-  for (const record of blocked) {
-    const own = edges.get(keyText(record)) ?? [];
-    const decision = decide(record, own);
-    if (decision.action === "wait") {
-      const { createdAt, version } = record;
-      spent.push(...own.filter(isFinal).map((edge) => ({ ...edge, createdAt, version })));
+  const spent: (readonly SpentEdge[])[] = [];
+  for (const { record, edges } of dependents) {
+    const waits = record !== undefined && isBlocked(record) && factsOf(record).after !== undefined;
+    const decision = waits ? decide(record, edges) : undefined;
+    if (record === undefined || decision === undefined || decision.action === "wait") {
+      const { createdAt, version } = record ?? {};
+      spent.push(edges.filter(isFinalEdge).map((edge) => ({ ...edge, createdAt, version })));
     } else if (decision.action === "start") {
-      unblocks.push(unblock(record, at));
-      spent.push(...own);
+      writes.push(unblock(record, at));
+      spent.push(edges);
     } else if (decision.action === "cancel") {
       const event = { type: "cancelRequested", at, message: decision.message } as const;
       endings.push({ record, state: readJob(record), event });
     } else {
-      const unmet = own.filter(({ status }) => status !== "succeeded");
+      const unmet = edges.filter(({ status }) => status !== "succeeded");
       const value = JSON.stringify(unmet.map(({ afterId }) => afterId));
-      await jobData.writeStep(record, { kind: "outcome", name: UNMET, value, at });
+      await store.jobData.writeStep(record, { kind: "outcome", name: UNMET, value, at });
       const { message } = decision;
       endings.push(endOf({ record }, { status: "failed", isPermanent: true, message }, at));
     }
   }
   const sent = await sendEvents(runtime, endings, { skipsConflicts: true });
-  const conflicts = new Set(unblocks.map(({ before }) => keyText(before)));
-  if (conflicts.size > 0)
-    for (const key of await store.saveJobs(unblocks)) conflicts.delete(keyText(key));
-  for (const [i, { record }] of endings.entries()) if (!sent[i]) conflicts.add(keyText(record));
-  if (spent.length > 0) await jobData.forget(spent.filter((edge) => !conflicts.has(keyText(edge))));
-  return conflicts;
+  const conflicts = endings.filter((_, i) => !sent[i]).map(({ record }) => keyText(record));
+  return { writes, edges: spent.flat(), conflicts };
 }
-
-/** Whether the dependency's status can never change. `failed` can, because of a manual retry. */
-const isFinal = ({ status }: EdgeState): boolean =>
-  status === "succeeded" || status === "cancelled" || status === "expired";
 
 /**
  * The dependency edges to restore when a failed Job is retried. Empty unless the Job failed because

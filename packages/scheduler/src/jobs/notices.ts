@@ -1,80 +1,87 @@
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { type ChildrenFacts, decideChildren } from "@mesh/jobs/internal";
+import { sumOf } from "../model/collections.ts";
 import { jobEvent } from "../model/events.ts";
 import { factsOf } from "../model/job-state.ts";
 import { isBlocked, isReserved } from "../model/phase.ts";
-import {
-  byKeyText,
-  type JobKey,
-  type JobRecord,
-  type JobWrite,
-  keyText,
-} from "../model/records.ts";
-import { callPrefixOf, NO_CALL, waitsOf, wakeUp } from "../model/waits.ts";
+import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
+import { bytesOf } from "../model/sizes.ts";
+import { awaitsMessage, callPrefixOf, NO_CALL, waitsOf, wakeUp } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { loadableBatches, unlockedOf } from "../stores/batches.ts";
+import { unlockedOf } from "../stores/batches.ts";
+import { MAX_LIST_BYTES } from "../stores/listing.ts";
 import type { InternalStore } from "../stores/store.ts";
-import type { Notice } from "../stores/waits.ts";
+import type { Dependent, JobCheck, Notice, ParentCall, PendingWork } from "../stores/wakes.ts";
 import { decideBlocked } from "./blocked-jobs.ts";
 import { readJobs } from "./maintenance.ts";
 import { loadUnreserved, sendEvents } from "./transitions.ts";
 import { followUnread } from "./unread-messages.ts";
 
 // A notice is a stored request to check a Job, for example after a message or the end of a child. A
-// pass reads the notices, then the Jobs' current state, and deletes the notices last. So it is safe
+// pass reads the notices with the Jobs' current state, and deletes the notices last. So it is safe
 // to repeat, and any change that it misses has added a new notice.
 
 const PAGE = 500;
 
-/**
- * Wakes Jobs whose wait is over, cancels orphaned children, and reports unread messages.
- * True if it should run again.
- */
-export async function followNotices(runtime: Runtime): Promise<boolean> {
-  const notices = await runtime.store.waits.notices(PAGE);
-  if (notices.length === 0) return false;
-  let hasMore = notices.length === PAGE;
-  for (const batch of await loadableBatches(runtime.store, notices)) {
-    if (await followBatch(runtime, batch)) hasMore = true;
-  }
-  return hasMore;
-}
+type StoredCheck = JobCheck & { readonly record: JobRecord };
 
-async function followBatch(runtime: Runtime, notices: readonly Notice[]): Promise<boolean> {
+/**
+ * Follows a page of notices: wakes Jobs whose wait is over, cancels orphaned children, and reports
+ * unread messages. `left` is undefined if it has found none.
+ */
+export async function followNotices(
+  runtime: Runtime,
+): Promise<{ readonly hasChanged: boolean; readonly left?: PendingWork }> {
   const { store } = runtime;
-  const loaded = await store.mailbox.loadJobs([...byKeyText(notices).values()]);
-  const jobs = byKeyText(loaded.map(({ record }) => record));
+  const checks = await store.wakes.checks(PAGE);
+  if (checks.length === 0) return { hasChanged: false };
+  const stored = checks.filter((check): check is StoredCheck => check.record !== undefined);
   const now = store.now();
-  const wakeUps: JobWrite[] = [];
-  for (const job of jobs.values()) {
-    if (await isWaitOver(store, job, now)) wakeUps.push(wakeUp(job, now));
-  }
+  const wakeUps = (await findReady(store, stored, now)).map((job) => wakeUp(job, now));
+  const withMail = stored.map((job) => ({ ...job, mayHaveUnread: job.unreadNames.length > 0 }));
   /** The keys of the Jobs that must be checked again, so their notices are not deleted. */
-  const open = new Set(wakeUps.map(({ before }) => keyText(before)));
-  if (open.size > 0) for (const key of await store.saveJobs(wakeUps)) open.delete(keyText(key));
-  for (const key of await followUnread(runtime, loaded)) open.add(key);
-  let hasMore = wakeUps.length > 0;
+  const open = new Set(await followUnread(runtime, withMail));
+  const notices = checks.flatMap((check) => check.notices);
+  const withCause = (wanted: Notice["cause"]): readonly JobCheck[] =>
+    checks.filter((check) => check.notices.some(({ cause }) => cause === wanted));
+  // A page also ends early if its Jobs are large.
+  let hasChanged =
+    wakeUps.length > 0 ||
+    notices.length === PAGE ||
+    sumOf(stored, ({ record }) => bytesOf(record)) >= MAX_LIST_BYTES;
   const reserved: Orphans[] = [];
-  for (const [key, parent] of byKeyText(notices.filter(({ cause }) => cause === "ended"))) {
-    const orphans = await listOrphans(store, parent, sparedPrefix(jobs.get(key)));
+  for (const parent of withCause("ended")) {
+    const orphans = await listOrphans(store, parent, sparedPrefix(parent.record));
     if (orphans.areReserved) reserved.push(orphans);
     const progress = orphans.areReserved ? "more" : await cancelOrphans(runtime, orphans);
-    if (progress !== "done") open.add(key);
-    hasMore ||= progress === "more";
+    if (progress !== "done") open.add(keyText(parent));
+    hasChanged ||= progress === "more";
   }
-  const failures = byKeyText(notices.filter(({ cause }) => cause === "dependency"));
-  const dependents = [...failures.keys()].flatMap((key) => jobs.get(key) ?? []);
-  for (const key of await decideBlocked(runtime, dependents)) open.add(key);
-  // Emit `job.blocked` only for the notices (requests to check a Job) that this call has deleted,
-  // so that two processes never report the same failed dependency.
-  for (const notice of await store.waits.dismiss(
-    notices.filter((one) => !open.has(keyText(one))),
-  )) {
-    const job = jobs.get(keyText(notice));
-    if (job && notice.afterId) reportBlocked(runtime, job, notice.afterId);
+  const dependents = await withEdges(store, withCause("dependency"));
+  const { writes, edges, conflicts } = await decideBlocked(runtime, dependents);
+  for (const key of conflicts) open.add(key);
+  const { dismissed, left } = await store.wakes.commit({
+    writes: [...wakeUps, ...writes],
+    notices: notices.filter((notice) => !open.has(keyText(notice))),
+    edges,
+  });
+  // Emit `job.blocked` only for the notices that this call has deleted, so that two processes never
+  // report the same failed dependency.
+  const jobs = byKeyText(stored);
+  for (const notice of dismissed) {
+    const job = notice.afterId && jobs.get(keyText(notice))?.record;
+    if (job) reportBlocked(runtime, job, notice.afterId as string);
   }
   if (reserved.length > 0) await cancelReserved(runtime, reserved);
-  return hasMore || dependents.length > 0;
+  return { hasChanged: hasChanged || dependents.length > 0, left };
+}
+
+async function withEdges(
+  { jobData }: InternalStore,
+  jobs: readonly JobCheck[],
+): Promise<readonly Dependent[]> {
+  const edges = Map.groupBy(jobs.length > 0 ? await jobData.dependencies(jobs) : [], keyText);
+  return jobs.map((job) => ({ ...job, edges: edges.get(keyText(job)) ?? [] }));
 }
 
 function reportBlocked({ store, emit }: Runtime, job: JobRecord, afterId: string): void {
@@ -87,28 +94,46 @@ function reportBlocked({ store, emit }: Runtime, job: JobRecord, afterId: string
 }
 
 /**
- * Whether any message or group of children that the Job waits for is ready. One is enough, because
- * the handler may have work to do before its next wait.
+ * The Jobs for which any message or group of children that they wait for is ready. One is enough,
+ * because the handler may have work to do before its next wait.
  */
+async function findReady(
+  { wakes }: InternalStore,
+  jobs: readonly Pick<StoredCheck, "record" | "unreadNames" | "mayHaveUnfinishedChildren">[],
+  now: number,
+): Promise<readonly JobRecord[]> {
+  const ready = new Set<JobRecord>();
+  const undecided = jobs.flatMap(({ record, unreadNames, mayHaveUnfinishedChildren }) => {
+    const calls = waitsOf(record, now).filter((wait) => wait.kind === "children");
+    if (awaitsMessage(record, unreadNames, now) || (calls.length > 0 && !mayHaveUnfinishedChildren))
+      ready.add(record);
+    const { namespace, id } = record;
+    return ready.has(record) ? [] : calls.map((wait) => ({ ...wait, namespace, id, record }));
+  });
+  const nameOf = (one: ParentCall): string => `${keyText(one)}\n${one.call}`;
+  const progress = undecided.length > 0 ? await wakes.progress(undecided.map(callOf)) : [];
+  const facts = new Map(progress.map((one) => [nameOf(one), one]));
+  for (const wait of undecided) {
+    const decision = decideChildren(facts.get(nameOf(wait)) as ChildrenFacts, wait.onFailure);
+    if (decision !== "wait") ready.add(wait.record);
+  }
+  return [...ready];
+}
+
+const callOf = ({ namespace, id, call }: ParentCall): ParentCall => ({ namespace, id, call });
+
+/** Whether a waiting Job could be woken now. */
 export async function isWaitOver(
   store: InternalStore,
-  job: JobRecord,
+  record: JobRecord,
   now: number,
 ): Promise<boolean> {
-  const { waits } = store;
-  const all = waitsOf(job, now);
-  for (const name of new Set(all.flatMap((wait) => (wait.kind === "message" ? wait.name : [])))) {
-    if (await waits.oldestUnread(job, name)) return true;
-  }
-  const calls = all.filter((wait) => wait.kind === "children");
-  if (calls.length === 0) return false;
-  const facts = await waits.progress(
-    job,
-    calls.map(({ call }) => call),
+  const hasReceive = waitsOf(record, now).some(({ kind }) => kind === "message");
+  const unreadNames = (hasReceive ? await store.mailbox.unread(record) : []).map(
+    ({ name }) => name,
   );
-  return calls.some(
-    ({ call, onFailure }) => decideChildren(facts.get(call) as ChildrenFacts, onFailure) !== "wait",
-  );
+  const job = { record, unreadNames, mayHaveUnfinishedChildren: true };
+  return (await findReady(store, [job], now)).length > 0;
 }
 
 /** A page of the unfinished children of a Job that has ended. */

@@ -1,19 +1,23 @@
-// The background pass that resolves dependencies and wakes waiting Jobs. One query tells whether
-// either has work.
+// Wakes waiting Jobs and unblocks dependents. The process that stores a child's or a dependency's
+// end does that at once. Notifications cover writers without a worker, and polls cover crashes.
 
-import { byKeyText } from "../model/records.ts";
+import { type Cancel, systemClock } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Loop } from "../runtime/loop.ts";
 import { type Mutex, mutex } from "../runtime/mutex.ts";
 import type { Rotation } from "../runtime/rotation.ts";
-import { loadableBatches } from "../stores/batches.ts";
-import { decideBlocked } from "./blocked-jobs.ts";
+import { hasWork, type PendingWork } from "../stores/wakes.ts";
+import { followEdges } from "./blocked-jobs.ts";
 import { followNotices } from "./notices.ts";
 
-const PAGE = 500;
 const MAX_NOTICE_PASSES = 100;
 
-type PassState = "more" | "waiting" | "none";
+interface PassResult {
+  /** Whether a Job may have become due or have ended. */
+  readonly hasChanged: boolean;
+  /** The work that is left. If nothing has changed, its Jobs are locked. */
+  readonly left: PendingWork | undefined;
+}
 
 /**
  * Serializes each scheduler's passes. A pass skips locked Jobs, so it would miss the Jobs that a
@@ -22,11 +26,26 @@ type PassState = "more" | "waiting" | "none";
 const passes = /* @__PURE__ */ new WeakMap<Runtime, Mutex>();
 
 /**
- * Wakes Jobs whose wait is over, and unblocks or ends Jobs whose dependencies have ended. Returns
- * `more` if it should run again now, and `waiting` if it may have skipped locked Jobs.
+ * Wakes a page of Jobs whose wait is over, and unblocks or ends a page of Jobs whose dependencies
+ * have ended. Without `expected`, it first asks the store which of the two has work.
  */
-export function resolveDependencies(runtime: Runtime): Promise<PassState> {
-  return mutexOf(runtime)(() => resolvePage(runtime));
+export function resolveDependencies(runtime: Runtime, expected?: PendingWork): Promise<PassResult> {
+  const { wakes } = runtime.store;
+  return mutexOf(runtime)(async () => {
+    let work = expected ?? (await wakes.pending());
+    let hasChanged = false;
+    if (work.hasNotices) {
+      const followed = await followNotices(runtime);
+      hasChanged = followed.hasChanged;
+      work = followed.left ?? (await wakes.pending());
+    }
+    if (work.hasEdges) {
+      const followed = await followEdges(runtime);
+      hasChanged ||= followed.hasChanged;
+      work = followed.left;
+    }
+    return { hasChanged, left: hasWork(work) ? work : undefined };
+  });
 }
 
 /**
@@ -35,9 +54,11 @@ export function resolveDependencies(runtime: Runtime): Promise<PassState> {
  */
 export function followAllNotices(runtime: Runtime): Promise<boolean> {
   return mutexOf(runtime)(async () => {
-    let count = 0;
-    while (count < MAX_NOTICE_PASSES && (await followNotices(runtime))) count += 1;
-    return count > 0;
+    for (let count = 0; count < MAX_NOTICE_PASSES; count += 1) {
+      const { hasChanged, left } = await followNotices(runtime);
+      if (!hasChanged || !left?.hasNotices) return hasChanged || count > 0;
+    }
+    return true;
   });
 }
 
@@ -47,84 +68,73 @@ function mutexOf(runtime: Runtime): Mutex {
   return exclusively;
 }
 
-async function resolvePage(runtime: Runtime): Promise<PassState> {
-  const { store } = runtime;
-  const found = await store.jobData.settle(PAGE);
-  if (found === undefined) return "none";
-  const { settled, hasNotices } = found;
-  const hasMore = (hasNotices && (await followNotices(runtime))) || found.hasMore;
-  if (settled.length === 0) return hasMore ? "more" : "waiting";
-  for (const edges of await loadableBatches(store, settled)) {
-    await decideBlocked(runtime, await store.loadJobs([...byKeyText(edges).values()]), edges);
-  }
-  return "more";
-}
-
-/** The least time between two passes, so that a stream of completions costs few queries. */
-const PAUSE_MS = { more: 10, waiting: 25, none: 250 };
-/**
- * For this long after a pass has found work, passes may follow quickly, because the next Job of a
- * workflow is likely to end soon.
- */
-const BUSY_MS = 1_000;
-/** The longest delay between passes while Jobs are locked. The delay doubles up to this. */
+/** The first and the longest delay between passes while Jobs are locked. The delay doubles. */
+const FIRST_RETRY_MS = 50;
 export const LOCKED_POLL_MS = 1_000;
+/** The delay of a poll by a worker that has no shifts. */
+const POLL_MS = 250;
 
 export interface Resolver extends Loop {
-  /**
-   * Reports a change that may need a pass. If workers work in shifts, the pass waits for this
-   * worker's next poll, and otherwise it starts at once.
-   */
+  /** Reports a change that may have left work, so that this worker's next poll looks for it. */
   noteChange(): void;
 }
 
 /**
- * Starts a loop that runs `resolveDependencies` when woken. If workers work in shifts (a rotation),
- * notifications wake it, and other changes wait for this worker's next poll. Otherwise each change
- * wakes it. `onProgress` tells a worker without notifications that Jobs may have become due.
+ * Starts a loop that runs `resolveDependencies` when woken, and after each write of this process
+ * that may have left work. `onProgress` tells a worker without notifications that Jobs may have
+ * become due.
  */
 export function startResolver(
   runtime: Runtime,
   { rotation, onProgress }: { readonly rotation: Rotation; readonly onProgress?: () => void },
 ): Resolver {
-  const { now } = runtime.store;
-  let notBefore = 0;
-  let busyUntil = 0;
-  let lockedMs = PAUSE_MS.waiting;
-  let isWanted = false;
+  const { now, wakes } = runtime.store;
+  let expected: PendingWork | undefined;
+  let retryMs = FIRST_RETRY_MS;
   let wantsPoll = false;
+  let cancelPoll: Cancel | undefined;
+  const expect = (work: PendingWork): void => {
+    expected = {
+      hasNotices: work.hasNotices || expected?.hasNotices === true,
+      hasEdges: work.hasEdges || expected?.hasEdges === true,
+    };
+    loop.wake();
+  };
   const loop = rotation.startUpkeep(async () => {
-    if (performance.now() < notBefore) return now() + Math.ceil(notBefore - performance.now());
-    isWanted = false;
+    const work = expected;
+    expected = undefined;
     wantsPoll = false;
-    const state = await resolveDependencies(runtime);
-    if (state === "more") onProgress?.();
-    if (state !== "none") busyUntil = performance.now() + BUSY_MS;
-    const isBusy = state === "none" && (rotation.isShared || performance.now() < busyUntil);
-    notBefore = performance.now() + PAUSE_MS[isBusy ? "waiting" : state];
-    if (state === "none") lockedMs = PAUSE_MS.waiting;
-    if (state !== "waiting") return state === "more" ? now() : undefined;
-    lockedMs = Math.min(2 * lockedMs, LOCKED_POLL_MS);
-    if (lockedMs < LOCKED_POLL_MS || !rotation.isShared) return now() + lockedMs;
-    wantsPoll = true;
+    const { hasChanged, left } = await resolveDependencies(runtime, work);
+    if (hasChanged) onProgress?.();
+    if (left === undefined) retryMs = FIRST_RETRY_MS;
+    else if (hasChanged) expect(left);
+    else if (retryMs >= LOCKED_POLL_MS && rotation.isShared) wantsPoll = true;
+    else {
+      const at = now() + retryMs;
+      retryMs = Math.min(2 * retryMs, LOCKED_POLL_MS);
+      return at;
+    }
     return undefined;
   });
-  const wake = (): void => {
-    if (!isWanted) loop.wake();
-    isWanted = true;
+  const poll = (): void => {
+    cancelPoll = undefined;
+    if (wantsPoll) loop.wake();
   };
   const noteChange = (): void => {
-    if (rotation.isShared) wantsPoll = true;
-    else wake();
+    wantsPoll = true;
+    if (!rotation.isShared) cancelPoll ??= systemClock.after(POLL_MS, poll);
   };
   // Polls cover lost notifications: a sender can exit before it sends one, and a receiver can die.
-  rotation.onPoll(() => wantsPoll && wake());
+  rotation.onPoll(poll);
   runtime.watchers.add(noteChange);
+  const unlisten = wakes.onWork(expect);
   return {
-    wake,
+    wake: loop.wake,
     noteChange,
     stop() {
       runtime.watchers.delete(noteChange);
+      unlisten();
+      cancelPoll?.();
       return loop.stop();
     },
   };

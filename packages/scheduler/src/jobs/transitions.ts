@@ -141,8 +141,8 @@ function asFailed(events: readonly PendingEvent[], cause: unknown): readonly Pen
 
 /** Deletes the dependency edges of Jobs that have ended while they were blocked. */
 async function forgetEdges(store: InternalStore, writes: readonly JobWrite[]): Promise<void> {
-  const { jobData } = store;
-  await jobData.forget(await jobData.dependencies(writes.map(({ before }) => before)));
+  const edges = await store.jobData.dependencies(writes.map(({ before }) => before));
+  await store.wakes.commit({ edges });
 }
 
 /**

@@ -43,7 +43,7 @@ export async function retryJobs(
 ): Promise<{ readonly count: number; readonly refusals: readonly string[] }> {
   // A Job that has just failed may have children that are still to be cancelled.
   for (let pass = 0; pass < MAX_NOTICE_PASSES; pass += 1) {
-    if (!(await followNotices(runtime))) break;
+    if (!(await followNotices(runtime)).hasChanged) break;
   }
   const refusals: string[] = [];
   let count = 0;

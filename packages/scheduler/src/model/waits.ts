@@ -21,6 +21,10 @@ export function waitsOf(job: JobRecord, now: Instant): readonly JobWaitFor[] {
   return (delayOf(job, state) === "snoozed" && state.job?.snooze?.waits) || [];
 }
 
+/** Whether the Job is waiting for a message with one of these names. */
+export const awaitsMessage = (job: JobRecord, names: readonly string[], now: Instant): boolean =>
+  waitsOf(job, now).some((wait) => wait.kind === "message" && names.includes(wait.name));
+
 /**
  * Since when a Job that has started is suspended: for children, a message, a delayed step or its
  * own snooze. Undefined once it is due, because it then waits only for a worker.

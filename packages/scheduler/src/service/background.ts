@@ -83,6 +83,7 @@ export function startBackground(runtime: Runtime, options: WorkerOptions): Backg
       if ((needsPass ?? true) && rotation.isOnDuty(ticket)) resolver.wake();
       else resolver.noteChange();
     }
+    if (topic === "waits") resolver.noteChange();
     if (topic === "changes") worker.renewSoon();
     if (topic === "changes") worker.reconcileSoon();
     if (topic === "schedules") for (const decider of deciders) decider.wake();

@@ -71,11 +71,9 @@ export async function runUntilIdle(
     schedulesAt = await decideDue(runtime);
     if (worker.isStopped()) return false;
     const wakes = [schedulesAt, await passTime(runtime, EXPIRY_LAG_MS)];
-    let state = await resolveDependencies(runtime);
-    // Only locked Jobs are still left after a second pass.
-    if (state === "waiting") state = await resolveDependencies(runtime);
-    waitsAt = state === "waiting" ? now() + LOCKED_POLL_MS : undefined;
-    return state === "more" || wakes.some((at) => at !== undefined && at <= now());
+    const { hasChanged, left } = await resolveDependencies(runtime);
+    waitsAt = left && !hasChanged ? now() + LOCKED_POLL_MS : undefined;
+    return hasChanged || wakes.some((at) => at !== undefined && at <= now());
   };
   const work = async (): Promise<void> => {
     while (!worker.isStopped()) {

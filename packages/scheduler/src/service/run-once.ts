@@ -53,7 +53,7 @@ export async function passOnce(
   await store.flow.prune();
   const decisions = await decideDue(runtime);
   const times = await passTime(runtime);
-  if ((await resolveDependencies(runtime)) === "more") return store.now();
+  if ((await resolveDependencies(runtime)).hasChanged) return store.now();
   if (await runJobs(runtime, worker, isDone)) return store.now();
   const jobsAt = await nextStartAt(store, worker.reports(), store.now());
   const at = earliest([decisions, times, jobsAt]);

@@ -76,6 +76,8 @@ export interface ExchangeResult {
   readonly stored: readonly boolean[];
   /** For each Job in the request's `started`, whether it got its lease. */
   readonly leased?: readonly boolean[] | undefined;
+  /** Whether a Job that has dependents may have ended. */
+  readonly hasAwaited?: boolean;
   /** In start order. A leased Job has a `worker`, and a reserved one has none. */
   readonly jobs: readonly ReservedJob[];
   readonly queues: readonly QueueReport[];

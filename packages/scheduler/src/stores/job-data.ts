@@ -64,15 +64,13 @@ export interface NewEdge extends Edge {
   readonly hasSucceeded?: boolean;
 }
 
-/**
- * A dependency edge to delete. If its Job is still blocked, the edge is deleted only if the Job has
- * this creation time and version, for which the edge was found to be unnecessary.
- */
-export interface SpentEdge extends Edge, Partial<Pick<JobRecord, "createdAt" | "version">> {}
-
 export interface EdgeState extends Edge {
   readonly status: Dependency["status"];
 }
+
+/** Whether the dependency's status can never change. `failed` can, because of a manual retry. */
+export const isFinalEdge = ({ status }: EdgeState): boolean =>
+  status === "succeeded" || status === "cancelled" || status === "expired";
 
 export interface JobDataStore {
   /**
@@ -103,20 +101,6 @@ export interface JobDataStore {
   dependencies(jobs: readonly JobKey[]): Promise<readonly EdgeState[]>;
   /** For each of the `jobs`, up to `limit` edges from the Jobs that still wait for it. */
   dependents(jobs: readonly JobKey[], limit: number): Promise<readonly Edge[]>;
-  /**
-   * Finds up to `limit` edges whose dependency has succeeded or never will, and says whether any
-   * `Notice` is stored. Returns undefined if there is neither an edge to process nor a notice.
-   */
-  settle(limit: number): Promise<
-    | {
-        readonly settled: readonly Edge[];
-        readonly hasMore: boolean;
-        readonly hasNotices?: boolean;
-      }
-    | undefined
-  >;
-  /** Deletes settled edges, except those that a Job which is still blocked may need. */
-  forget(edges: readonly SpentEdge[]): Promise<void>;
 }
 
 /**

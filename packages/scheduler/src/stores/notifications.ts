@@ -3,8 +3,11 @@ import { isLeased, isQueued } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 import type { Scope } from "./flow.ts";
 
-/** The topic of a notification. `changes` concerns a claimed Job or a worker's definitions. */
-export type Topic = "jobs" | "schedules" | "changes" | "events" | "output";
+/**
+ * The topic of a notification. `changes` concerns a claimed Job or a worker's definitions. `waits`
+ * says that the sender is about to wake Jobs, so that another worker does it if the sender dies.
+ */
+export type Topic = "jobs" | "schedules" | "changes" | "events" | "output" | "waits";
 
 /**
  * Receives a notification. `works` are the handlers whose Jobs are concerned, if the sender knows
@@ -15,9 +18,8 @@ export type NewsListener = (topic: Topic, works?: readonly string[], ticket?: nu
 /** A flag in a notification's list of handlers: one of the Jobs has dependencies. */
 export const HAS_DEPENDENCIES = "";
 /**
- * A flag in a notification's list of handlers, which wakes the background pass over waiting Jobs:
- * there may be a new `Notice` (a request to check a Job), or a Job with dependents has ended. Only
- * PostgreSQL reports the latter.
+ * A flag in a notification's list of handlers, from a sender that wakes no Jobs itself: there may
+ * be a new `Notice` (a request to check a Job), or a Job with dependents has ended.
  */
 export const HAS_NOTICES = "\t";
 /** A flag in a notification's list of handlers: every worker should claim, not only one. */

@@ -34,6 +34,7 @@ import type { MonitorStore } from "./monitor.ts";
 import type { NewsListener, PeerChannel, StoreWarning } from "./notifications.ts";
 import type { SweepStore } from "./sweeps.ts";
 import type { Mailbox, WaitStore } from "./waits.ts";
+import type { WakeStore } from "./wakes.ts";
 
 /**
  * Where a scheduler keeps its Jobs and schedules: what `postgresStore`, `sqliteStore` or
@@ -60,6 +61,7 @@ export interface InternalStore extends Store {
   readonly jobData: JobDataStore;
   readonly waits: WaitStore;
   readonly mailbox: Mailbox;
+  readonly wakes: WakeStore;
   readonly sweeps: SweepStore;
   readonly transactions: CallerTransactions;
   readonly clock: StoreClock;

@@ -6,18 +6,6 @@ import type { JobDataEntry } from "./job-data.ts";
 
 // The part of a store for Jobs that wait for children or messages: see docs/internals/waits.md.
 
-/**
- * A stored request to check a Job. A store adds one atomically when the Job gets a message, one of
- * its children ends, or one of its dependencies fails. After `WaitStore.watch`, it also adds one
- * when the Job is queued again or ends.
- */
-export interface Notice extends JobKey {
-  readonly token: string;
-  readonly cause: "changed" | "ended" | "dependency";
-  /** The dependency that has failed. */
-  readonly afterId?: string | null | undefined;
-}
-
 export interface Message {
   readonly name: string;
   /** Identifies the message among those with the same Job and name, even after it was read. */
@@ -91,10 +79,6 @@ export interface WaitStore {
   oldestUnread(job: JobRecord, name: string): Promise<Message | undefined>;
   /** Stores the step and marks the message as read, both or neither. False if the Job changed. */
   markRead(job: JobRecord, step: JobDataEntry, message: Message): Promise<boolean>;
-
-  notices(limit: number): Promise<readonly Notice[]>;
-  /** Deletes the notices, and returns those that no other call had deleted first. */
-  dismiss(notices: readonly Notice[]): Promise<readonly Notice[]>;
 }
 
 /** The messages of Jobs, as their senders and the views need them. */

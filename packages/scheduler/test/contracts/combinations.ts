@@ -5,6 +5,7 @@ import {
   type JobHandlers,
   type SchedulerOptions,
 } from "../../src/index.ts";
+import type { Dependent } from "../../src/stores/wakes.ts";
 import { claimJobs } from "../support/claims.ts";
 import { intercept } from "../support/intercept.ts";
 import { databaseOf } from "../support/internal-stores.ts";
@@ -16,6 +17,7 @@ type Options = Partial<SchedulerOptions<JobHandlers>>;
 
 const START = Date.UTC(2026, 9, 13, 12);
 const DAY = 86_400;
+const NO_WORK = { hasNotices: false, hasEdges: false };
 
 /** How ids, keys, dependencies, deadlines and retries interact, on every store. */
 export function combinationContract(name: string, storeAt: StoreAt): void {
@@ -118,17 +120,19 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
         const first = { work: "a", id: "first", ttlSecondsAfterFinished: 15 };
         const second = { ...job, after: ["first"] };
         await scheduler.enqueueMany([first, second]);
-        const jobData = store.jobData;
-        const forget = vi.fn(jobData.forget).mockImplementationOnce(async (edges) => {
+        const { wakes } = store;
+        const forget = vi.fn(wakes.commit).mockImplementationOnce(async (change) => {
+          await wakes.commit({ ...change, edges: [] });
           await runAt(0);
           setTime(status === "pending" ? 15 : 10);
           await scheduler.enqueueMany([{ ...first, delaySeconds: 1 }, second]);
-          await jobData.forget(edges);
+          return wakes.commit({ edges: change.edges ?? [] });
         });
-        const slow = connect({ store: intercept(store, { jobData: { forget } }) });
+        const slow = connect({ store: intercept(store, { wakes: { commit: forget } }) });
+        const idle = { pending: async () => NO_WORK, onWork: () => () => {} };
         await connect({
           work: { a() {} },
-          store: intercept(store, { jobData: { settle: async () => undefined } }),
+          store: intercept(store, { wakes: idle }),
         }).runDue();
         await slow.runDue();
         await runAt(16);
@@ -427,9 +431,9 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
 
     it.skipIf(name === "memory")("a fan-in reads each dependency at most once", async () => {
       const { scheduler, store, connect, setTime, statusOf } = setUp();
-      const dependencies = vi.fn(store.jobData.dependencies);
+      const settle = vi.fn(store.wakes.settle);
       const worker = connect({
-        store: intercept(store, { jobData: { dependencies } }),
+        store: intercept(store, { wakes: { settle } }),
         work: { a() {} },
       });
       const after = Array.from({ length: 12 }, (_, i) => `part-${i}`);
@@ -441,7 +445,10 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
         await worker.runDue();
       }
       expect(await statusOf("merge")).toBe("succeeded");
-      const read = dependencies.mock.settledResults.flatMap(({ value }) => value);
+      const read = settle.mock.settledResults
+        .flatMap(({ value }): readonly Dependent[] => value.dependents)
+        .flatMap(({ edges }) => edges);
+      expect(read.length).toBeGreaterThan(0);
       expect(read.length).toBeLessThanOrEqual(after.length);
     });
   });

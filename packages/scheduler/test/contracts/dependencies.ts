@@ -1,5 +1,6 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type JobHandlers, type SchedulerEvent } from "../../src/index.ts";
+import { hasWork } from "../../src/stores/wakes.ts";
 import { START } from "../support/exchange.ts";
 import type { StoreAt } from "./flow.ts";
 
@@ -52,7 +53,7 @@ function worldOf(storeAt: StoreAt) {
     now += seconds * 1000;
   };
   const blocked = () => events.filter(({ type }) => type === "job.blocked");
-  const isIdle = async () => (await store.jobData.settle(1)) === undefined;
+  const isIdle = async () => !hasWork(await store.wakes.pending());
   return { scheduler, broken, hooks, run, skip, blocked, isIdle };
 }
 

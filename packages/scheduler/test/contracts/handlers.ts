@@ -15,6 +15,7 @@ import { endOf, sendEvents } from "../../src/jobs/transitions.ts";
 import { LOST } from "../../src/model/losses.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import type { InternalStore } from "../../src/stores/store.ts";
+import { hasWork } from "../../src/stores/wakes.ts";
 import { intercept } from "../support/intercept.ts";
 import { gate, started } from "../support/started.ts";
 import { eventually, waitUntil } from "../support/time.ts";
@@ -292,7 +293,7 @@ export function handlerContract(name: string, make: Make): void {
         { status: "cancelled", message: "its dependency p expired without succeeding" },
         { status: "cancelled", message: "its dependency q was cancelled" },
       ]);
-      await waitUntil(async () => (await store.jobData.settle(1)) === undefined);
+      await waitUntil(async () => !hasWork(await store.wakes.pending()));
     });
 
     it("keeps steps across a retry, which also releases the dependents", () =>

@@ -187,7 +187,7 @@ function unread(storeAt: StoreAt): void {
   it("are reported by a worker that keeps running", async () => {
     const world = await worldOf(storeAt, async () => {
       await world.scheduler.send("p", "item", 1);
-      await expect.poll(() => world.store.waits.notices(1), WAIT).toEqual([]);
+      await expect.poll(() => world.store.wakes.checks(1), WAIT).toEqual([]);
     });
     await world.scheduler.start();
     await expect.poll(world.problems, WAIT).toMatchObject([EVENT]);

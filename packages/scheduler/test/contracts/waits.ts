@@ -101,7 +101,7 @@ function children(storeAt: StoreAt): void {
     const world = await worldOf(storeAt, ({ children }) =>
       children("parts", [part("a", { id: "a" })]).finally(async () => {
         await expect.poll(() => world.statusOf("a"), WAIT).toBe("succeeded");
-        await expect.poll(() => world.store.waits.notices(1), WAIT).toEqual([]);
+        await expect.poll(() => world.store.wakes.checks(1), WAIT).toEqual([]);
       }),
     );
     await world.scheduler.runDue({ concurrency: 2 });
@@ -371,7 +371,8 @@ function messages(storeAt: StoreAt): void {
     const world = await worldOf(storeAt, ({ receive }) =>
       receive("approval", DAY).catch(async () => {
         await send("during");
-        await world.store.waits.dismiss(await world.store.waits.notices(9));
+        const checks = await world.store.wakes.checks(9);
+        await world.store.wakes.commit({ notices: checks.flatMap(({ notices }) => notices) });
       }),
     );
     await send("before");

@@ -1,4 +1,3 @@
-import { isBlocked } from "../../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import { hasFailed } from "../child-summaries.ts";
 import type { Edge, EdgeState, JobDataEntry, JobDataStore } from "../job-data.ts";
@@ -9,12 +8,7 @@ import type { Tables } from "./tables.ts";
 
 /** The memory store's steps, progress, logs and dependencies. */
 export function memoryJobData(tables: Tables, saveJobs: InternalStore["saveJobs"]): JobDataStore {
-  const { jobs, data, edges, notices } = tables;
-  const states = (): readonly EdgeState[] =>
-    Array.from(edges.values(), (edge) => {
-      const status = edge.finalStatus ?? jobs.get(keyText({ ...edge, id: edge.afterId }))?.status;
-      return { ...edge, status: (status ?? "expired") as EdgeState["status"] };
-    });
+  const { jobs, data, edges } = tables;
   return {
     read: async (job, kind) =>
       [...(data.get(keyText(job))?.values() ?? [])].filter(
@@ -51,7 +45,7 @@ export function memoryJobData(tables: Tables, saveJobs: InternalStore["saveJobs"
       keys.filter((key) => /^(pending|running)$/.test(jobs.get(keyText(key))?.status ?? "")),
     async dependencies(keys) {
       const wanted = new Set(keys.map(keyText));
-      return states().filter((edge) => wanted.has(keyText(edge)));
+      return edgeStates(tables).filter((edge) => wanted.has(keyText(edge)));
     },
     async dependents(keys, limit) {
       const waiting = [...edges.values()].filter(
@@ -60,22 +54,15 @@ export function memoryJobData(tables: Tables, saveJobs: InternalStore["saveJobs"
       const byDependency = Map.groupBy(waiting, (edge) => keyText({ ...edge, id: edge.afterId }));
       return keys.flatMap((key) => byDependency.get(keyText(key))?.slice(0, limit) ?? []);
     },
-    async settle(limit) {
-      const settled = states().filter(({ status }) =>
-        /^(succeeded|cancelled|expired)$/.test(status),
-      );
-      if (settled.length + notices.size === 0) return undefined;
-      return { settled: settled.slice(0, limit), hasMore: false, hasNotices: notices.size > 0 };
-    },
-    async forget(settled) {
-      for (const edge of settled) {
-        const job = jobs.get(keyText(edge));
-        const isSpent = job?.createdAt === edge.createdAt && job?.version === edge.version;
-        if (job === undefined || !isBlocked(job) || isSpent) edges.delete(edgeKey(edge));
-      }
-    },
   };
 }
+
+/** Each dependency edge with the status of the Job that it waits for. */
+export const edgeStates = ({ jobs, edges }: Tables): readonly EdgeState[] =>
+  Array.from(edges.values(), (edge) => {
+    const status = edge.finalStatus ?? jobs.get(keyText({ ...edge, id: edge.afterId }))?.status;
+    return { ...edge, status: (status ?? "expired") as EdgeState["status"] };
+  });
 
 /**
  * Stores an entry for a Job. Returns false, and stores nothing, if the Job changed since its read.

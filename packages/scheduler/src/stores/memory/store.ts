@@ -25,6 +25,7 @@ import { memoryMonitor } from "./monitor.ts";
 import { forget, retentionMethods } from "./retention.ts";
 import { dueBy, type Tables } from "./tables.ts";
 import { memoryWaits, noticeWrite } from "./waits.ts";
+import { memoryWakes } from "./wakes.ts";
 
 /**
  * Builds a store in memory. It ignores a caller's transaction. A clock that `standsStill` while
@@ -66,6 +67,7 @@ export function createMemoryStore(now: () => Instant, { standsStill = false } = 
     ...ofJobs,
     jobData: memoryJobData(tables, ofJobs.saveJobs),
     ...memoryWaits(tables, { now, loadJobs: ofJobs.loadJobs }, () => notify("jobs"), standsStill),
+    wakes: memoryWakes(tables, { now, saveJobs: ofJobs.saveJobs, onNews: listen }),
     ...scheduleMethods(tables, now, notify),
     manage: memoryManage(tables),
     ...listMethods(tables),

@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
 import type { JobWrite, LedgerRecord, ScheduleRecord } from "../../model/records.ts";
 import type { Edge, EdgeState, JobDataEntry } from "../job-data.ts";
-import type { Notice } from "../waits.ts";
+import type { Notice } from "../wakes.ts";
 import type { JobTable } from "./job-table.ts";
 
 export interface Tables {

@@ -16,17 +16,23 @@ import {
   entryNameOf,
   MAX_UNREAD,
   type Mailbox,
-  type Notice,
   unreadMessageOf,
   type WaitStore,
 } from "../waits.ts";
+import type { Notice } from "../wakes.ts";
 import { edgeKey, writeEntry } from "./job-data.ts";
 import type { Tables } from "./tables.ts";
 
 const hasEnded = (job: JobRecord | undefined): boolean =>
   job === undefined || isTerminalJob(job.status as JobStatus);
 
-/** Children, messages and notices in memory. */
+/** The entries of a Job's unread messages, oldest first. */
+export const unreadEntries = ({ data }: Tables, job: JobKey): readonly JobDataEntry[] =>
+  [...(data.get(keyText(job))?.values() ?? [])].filter(
+    ({ kind, value }) => kind === "message" && value !== "",
+  );
+
+/** Children and messages in memory. */
 export function memoryWaits(
   tables: Tables,
   { now, loadJobs }: Pick<InternalStore, "now" | "loadJobs">,
@@ -36,10 +42,7 @@ export function memoryWaits(
   const { jobs, data, watched, notices } = tables;
   const entryOf = (job: JobKey, kind: string, name: string): JobDataEntry | undefined =>
     data.get(keyText(job))?.get(`${kind} ${name}`);
-  const unreadOf = (job: JobKey): readonly JobDataEntry[] =>
-    [...(data.get(keyText(job))?.values() ?? [])].filter(
-      ({ kind, value }) => kind === "message" && value !== "",
-    );
+  const unreadOf = (job: JobKey): readonly JobDataEntry[] => unreadEntries(tables, job);
   const childrenOf = (parent: JobKey, has: (call: string) => boolean): JobRecord[] =>
     jobs.childrenOf(parent).filter((job) => has(parentOf(job)?.call ?? ""));
   const deletedOf = (parent: JobKey, prefix: string): readonly JobDataEntry[] =>
@@ -135,8 +138,6 @@ export function memoryWaits(
         value: "",
         at: step.at,
       }),
-    notices: async (limit) => [...notices].slice(0, limit),
-    dismiss: async (found) => found.filter((notice) => notices.delete(notice)),
   };
   return { waits, mailbox };
 }
@@ -201,7 +202,7 @@ export function noticeWrite(tables: Tables, before: JobRecord, next: JobRecord |
 }
 
 /**
- * Adds a request to check a Job. Its token is empty, because `dismiss` compares object identity.
+ * Adds a request to check a Job. Its token is empty, because `commit` compares object identity.
  */
 function addNotice(
   { notices }: Tables,

@@ -17,7 +17,6 @@ import {
 } from "../exchange.ts";
 import { fairnessOf, isInTimeWindow, type LeftFor, withOffers } from "../fairness.ts";
 import type { WorkGroup } from "../flow.ts";
-import { HAS_NOTICES } from "../notifications.ts";
 import { type Findings, limitsReport, stateOf } from "../queue-state.ts";
 import { INDEX_ORDER, select } from "../sql/builder.ts";
 import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
@@ -141,21 +140,21 @@ export function postgresExchange(database: SqlDatabase, options: ExchangeOptions
     const lockMs = writes.length > 0 ? RESULT_LOCK_MS : undefined;
     const rows = await options.call(session, "exchange", values, lockMs);
     const written = writtenBy(rows);
-    if (written.hasAwaited) void database.notify("jobs", undefined, [HAS_NOTICES]);
+    const { hasAwaited } = written;
     const completed = written.completed.map((i) => successes[i] as JobRecord);
     const stored = storedOf(writes, completed, others, written.updated);
     const leased = storedFlags(
       started.map((before) => ({ before })),
       written.leased,
     );
-    if (claim === undefined) return { stored, leased, jobs: [], queues: [] };
+    if (claim === undefined) return { stored, leased, hasAwaited, jobs: [], queues: [] };
     const report = JSON.parse(rows.at(-1)?.report as string) as Report;
     readClock(report.at);
     for (const found of report.findings) {
       if (isInspection(found)) lastLimits.set(found.name, found.limits);
     }
     const jobs = jobsOf(claim, rows.slice(1, -1));
-    return { stored, leased, jobs, queues: reportsOf(claim, report) };
+    return { stored, leased, hasAwaited, jobs, queues: reportsOf(claim, report) };
   }
 
   return (request) =>

@@ -3,7 +3,7 @@
 
 import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord, KeptJobs } from "../../model/records.ts";
-import type { Columns, Database, Dialect, Exec, Row } from "../database.ts";
+import type { Columns, Database, Dialect, Exec, Row, Statement } from "../database.ts";
 import type { Exchange } from "../exchange.ts";
 import type { JobDataStore, NewEdge } from "../job-data.ts";
 import type { JobScan } from "../listing.ts";
@@ -41,6 +41,8 @@ export interface SqlDialect extends Dialect {
   readonly asId: string;
   /** The name of the SQL function that returns the position of a substring, or 0. */
   readonly strpos: string;
+  /** The name of the SQL function that aggregates values as a JSON array. */
+  readonly jsonArrayOf: string;
   /**
    * An SQL expression for the last failure in `j.history`, as a JSON array: the Job's reason, and
    * the message of its last attempt. Null if the history is missing or truncated.
@@ -213,6 +215,10 @@ export interface JobDriver {
   tryLock?(exec: Exec, work: string): Promise<boolean>;
   /** Waits for the locks of `tryLock`, and holds them until commit. */
   lock?(exec: Exec, works: readonly string[]): Promise<unknown>;
+  /**
+   * Waits for the lock under which dependency edges change their state, and holds it until commit.
+   */
+  readonly lockEdges?: Statement;
   /** Replaces the statement `insert` outside a transaction. See `Database.forEnqueue`. */
   insert?(jobs: readonly JobRecord[], isOneCall: boolean): Promise<readonly Row[]>;
   /** A faster insert for Jobs whose ids cannot exist yet. Undefined if it does not apply. */

@@ -7,13 +7,8 @@ import type { SqlDialect } from "./dialect.ts";
 import { JOB_KEY } from "./job-rows.ts";
 import { latestRunConditions } from "./latest-runs.ts";
 
-const EDGE: Columns = [...JOB_KEY, ["afterId", "after_id", "text"]];
+export const EDGE: Columns = [...JOB_KEY, ["afterId", "after_id", "text"]];
 export const NEW_EDGE: Columns = [...EDGE, ["hasSucceeded", "has_succeeded", "boolean"]];
-export const SPENT_EDGE: Columns = [
-  ...EDGE,
-  ["createdAt", "created_at", "bigint"],
-  ["version", "version", "bigint"],
-];
 export const JOB_STATUS: Columns = [...JOB_KEY, ["status", "status", "text"]];
 
 /** A `job_data` entry to store with a parent Job. `namespace` and `id` are the parent's. */
@@ -52,11 +47,11 @@ export function isHeld(jobs: string, data: string, asId = ""): string {
 
 const EXAMINED_EDGES = 2_000;
 /** The predicate of the index `jobs_awaited`. */
-const HAS_ENDED = "is_awaited and status in ('succeeded', 'cancelled')";
+export const HAS_ENDED = "is_awaited and status in ('succeeded', 'cancelled')";
 
 /** The statements on `job_data` and `dependencies`; `i` is the batch of rows in $1. */
 export function jobDataStatements(dialect: SqlDialect) {
-  const { table, rows, seq, skipLocked, rowLock, isUnlocked, indexedBy, forEachRow } = dialect;
+  const { table, rows, seq, rowLock, isUnlocked, indexedBy, forEachRow } = dialect;
   const { asId, among, jsonValues } = dialect;
   const [jobs, data, edges] = [table("jobs"), table("job_data"), table("dependencies")];
   /**
@@ -157,104 +152,11 @@ export function jobDataStatements(dialect: SqlDialect) {
 
     anyEdge: `select min(namespace) as namespace from ${edges}`,
 
-    /**
-     * Checks in one query whether there is background work: a notice (a Job whose wait may be
-     * over), or a dependency edge to process. An edge in the state `watched` needs no work until
-     * the Job that it waits for has ended.
-     */
-    findWork: `select (select min(token) from ${table("notices")}) as notice,
-        case when (select min(namespace) from ${edges}) is not null then coalesce(
-          (select 1 from ${edges} where state <> 'watched' order by state limit 1),
-          (select 1 from ${jobs} ${indexedBy("jobs_awaited")} where ${HAS_ENDED} limit 1))
-        end as edge
-      ${INDEX_ORDER}`,
-
-    /**
-     * Lists the Jobs that up to $1 new dependency edges wait for. The status of a Job that does not
-     * exist is null.
-     */
-    newlyAwaited: `select distinct e.namespace, e.after_id as id, j.status
-      from (select * from ${edges} d
-        where state <> 'watched' and state = 'new' and ${isUnlocked("d.namespace", "d.after_id")}
-        limit $1) e
-      left join ${jobs} j on j.namespace = e.namespace and j.id = e.after_id`,
-
-    /**
-     * Flags the Jobs in $1 as having dependents. When such a Job ends, it enters the index
-     * `jobs_awaited`, which `takeEnded` reads.
-     */
-    markAwaited: `update ${jobs} set is_awaited = true
-      where (namespace, id) in (
-        select j.namespace, j.id from ${rows(JOB_KEY)} i
-        join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"
-        ${rowLock("for no key update of j skip locked")})
-      returning namespace, id`,
-
-    /** Takes up to $1 Jobs that have ended and have dependents, and clears their `is_awaited`. */
-    takeEnded: `update ${jobs} set is_awaited = false
-      where (namespace, id) in (
-        select namespace, id from ${jobs} ${indexedBy("jobs_awaited")}
-        where ${HAS_ENDED}
-        limit $1${skipLocked})
-      returning namespace, id, status`,
-
-    /**
-     * Sets `is_awaited` again on the ended Jobs in $1 that still have unprocessed edges, because
-     * those were locked or too many for one pass.
-     */
-    keepAwaited: `update ${jobs} set is_awaited = true
-      where (namespace, id) in (
-        select i."namespace", i."id" from ${rows(JOB_KEY)} i
-        where (select true from ${edges} ${indexedBy("dependencies_after")}
-          where namespace = i."namespace" and after_id = i."id" and state = 'watched'
-          limit 1))`,
-
     /** Records the status of each Job in $1 on the unresolved dependency edges that wait for it. */
     setState: `update ${edges} as e set state = i."status"
       from ${rows(JOB_STATUS)} i
       where e.namespace = i."namespace" and e.after_id = i."id"
         and e.state in ('new', 'watched')`,
-
-    /**
-     * Moves the dependency edges that wait for the Jobs in $1 from the state $2 to $4. It changes
-     * at most $3 edges, because any number of Jobs can wait for one Job.
-     */
-    advance: `update ${edges} set state = $4
-      where (namespace, id, after_id) in (
-        select e.namespace, e.id, e.after_id from ${rows(JOB_KEY)} i
-        join ${edges} e on e.namespace = i."namespace" and e.after_id = i."id" and e.state = $2
-        limit $3 ${rowLock("for update of e skip locked")})
-      returning 1 as "changed"`,
-
-    /**
-     * Deletes up to $1 succeeded dependency edges that cannot unblock their Job, because it still
-     * waits for another dependency.
-     */
-    forgetPartial: `delete from ${edges} where (namespace, id, after_id) in (
-      select namespace, id, after_id from ${edges} e
-      where state <> 'watched' and state = 'succeeded'
-        and (select true from ${edges} o
-          where o.namespace = e.namespace and o.id = e.id and o.state || '' in ('new', 'watched')
-            and (select status <> 'failed' from ${jobs} j
-              where j.namespace = o.namespace and j.id = o.after_id)
-          order by o.after_id limit 1)
-      limit $1${skipLocked})`,
-
-    settled: `select namespace, id, after_id as "afterId" from ${edges} e
-      where state <> 'watched' and state in ('succeeded', 'cancelled', 'expired')
-        and ${isUnlocked("e.namespace", "e.id")}
-      limit $1`,
-
-    /**
-     * Deletes the processed dependency edges in $1. An edge stays if its Job is blocked and is not
-     * the version that was processed: that may be a later Job with the same id, which needs it.
-     */
-    forget: `delete from ${edges} where (namespace, id, after_id) in (
-      select i."namespace", i."id", i."afterId" from ${rows(SPENT_EDGE)} i
-      where (select status = 'pending' and due_at is null
-          and (j.created_at = i."createdAt" and j.version = i."version") is not true
-        from ${jobs} j
-        where j.namespace = i."namespace" and j.id = i."id") is not true)`,
 
     /**
      * Copies the outcome of each deleted child to its parent's `job_data`, if the parent may run

@@ -9,8 +9,9 @@ import type { Exchange } from "../exchange.ts";
 import { statusAfterRemoval } from "../job-data.ts";
 import { oversizeOf } from "../listing.ts";
 import { entryOfDeleted, parentKeyOf } from "../needed-outcomes.ts";
-import { HAS_NOTICES, mayAddNotice, notificationsOf, worksOf } from "../notifications.ts";
+import { mayAddNotice, notificationsOf, worksOf } from "../notifications.ts";
 import type { InternalStore } from "../store.ts";
+import type { PendingWork } from "../wakes.ts";
 import { firstInstant, LEDGER, RUN_KEY, RUN_RESULT, SCHEDULE_KEY, select } from "./builder.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { JOB_STATUS, PARENT_ENTRY } from "./job-data-statements.ts";
@@ -27,11 +28,14 @@ import { type JobStatements, jobStatements } from "./job-statements.ts";
 import { readListed } from "./large-jobs.ts";
 import { newestJobs } from "./manage.ts";
 
+/** Reports that a committed write may have left work: to this process, or else to a worker. */
+export type AnnounceWork = (work: PendingWork) => Promise<void>;
+
 /** The store's methods for Jobs that run in the scheduler's own processes. */
-export function jobMethods(database: SqlDatabase, driver: JobDriver) {
+export function jobMethods(database: SqlDatabase, driver: JobDriver, announceWork: AnnounceWork) {
   const sql = jobStatements(database);
   const { exec, now } = database;
-  const announce = (writes: readonly JobWrite[], hasAwaited = false): void => {
+  const announce = (writes: readonly JobWrite[], hasEdges = false): void => {
     for (const topic of notificationsOf(writes)) {
       void database.notify(
         topic,
@@ -39,12 +43,12 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
         worksOf(writes.flatMap(({ before, followUp = [] }) => [before, followUp].flat())),
       );
     }
-    if (hasAwaited || writes.some(mayAddNotice))
-      void database.notify("jobs", undefined, [HAS_NOTICES]);
+    const hasNotices = writes.some(mayAddNotice);
+    if (hasEdges || hasNotices) void announceWork({ hasNotices, hasEdges });
   };
   const exchangeOnce: Exchange = async (request) => {
     const result = await driver.exchange(request);
-    announce(request.writes);
+    announce(request.writes, result.hasAwaited);
     const woken = result.queues.flatMap(({ wakes = [] }) => wakes);
     if (woken.length > 0) void database.notify("jobs", undefined, woken);
     return result;
@@ -70,7 +74,8 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
     async saveJobs(all) {
       let written: readonly JobKey[] = [];
       for (const writes of splitWrites(all)) {
-        let hasAwaited = false;
+        // A batch write of SQLite returns no columns.
+        let hasAwaited = !database.isShared && writes.some(({ endsRun }) => endsRun);
         const keys = await saveJobs(database, sql, driver, writes, () => {
           hasAwaited = true;
         });

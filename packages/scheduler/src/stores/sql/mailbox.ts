@@ -1,6 +1,7 @@
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
-import { type JobKey, keyText } from "../../model/records.ts";
-import { ignoreEnded } from "../database.ts";
+import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
+import { awaitsMessage, wakeUp } from "../../model/waits.ts";
+import { ignoreEnded, type Statement } from "../database.ts";
 import type { JobDataEntry } from "../job-data.ts";
 import { HAS_NOTICES } from "../notifications.ts";
 import type { Mailbox } from "../waits.ts";
@@ -9,18 +10,31 @@ import { INDEX_ORDER, nameWithin, select } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { JOB_COLUMNS, JOB_KEY, jobOf, keyRows } from "./job-rows.ts";
 import { GUARD } from "./postgres-dialect.ts";
+import type { SqlWakes } from "./wakes.ts";
 
 /** Sends messages, and finds the unread ones, on a SQL database. */
-export function sqlMailbox(database: SqlDatabase): Mailbox {
+export function sqlMailbox(database: SqlDatabase, wakes: SqlWakes): Mailbox {
   const { exec, now } = database;
   const sql = mailboxStatements(database);
+  /** Wakes the Job if it waits for this message. If that fails, the message's notice does it. */
+  const wake = async (job: JobRecord | undefined, name: string): Promise<void> => {
+    if (job !== undefined && awaitsMessage(job, [name], now())) {
+      const woken = await wakes.commit({ writes: [wakeUp(job, now())] }).catch(() => undefined);
+      if (woken?.count === 1) return;
+    }
+    await wakes.announce({ hasNotices: true, hasEdges: false });
+  };
   return {
     async send({ namespace, id }, message, transaction) {
       const within = transaction === undefined ? undefined : database.within(transaction);
       const key = [namespace, id, entryNameOf(message), deadlineNameOf(message.name)];
-      const [sent] = await (within ?? exec)(sql.send, [...key, message.value, now()]);
+      const insert: Statement = [sql.send, [...key, message.value, now()]];
+      const [[sent] = [], [waiting] = []] = within
+        ? [await within(...insert)]
+        : await database.execAll([insert, [sql.waiting, [namespace, id, now()]]]);
       if (sent !== undefined) {
-        await database.notify("jobs", within, [HAS_NOTICES]).catch(ignoreEnded);
+        if (within) await database.notify("jobs", within, [HAS_NOTICES]).catch(ignoreEnded);
+        else await wake(waiting && jobOf(waiting), message.name);
         return { status: "sent", isLate: Boolean(sent.late) };
       }
       const [job] = await (within ?? exec)(sql.whyNotSent, key);
@@ -63,7 +77,7 @@ export function sqlMailbox(database: SqlDatabase): Mailbox {
  * The statements for the messages that are sent to Jobs. $1 and $2 are the namespace and id of a
  * Job, unless $1 is the batch of rows `i`.
  */
-function mailboxStatements({ table, rows, forEachRow, seq, rowLock }: SqlDialect) {
+function mailboxStatements({ table, rows, forEachRow, seq, rowLock, isUnlocked }: SqlDialect) {
   const [jobs, data] = [table("jobs"), table("job_data")];
   const messages = `${data} m where m.namespace = j.namespace and m.id = j.id
     and m.created_at = j.created_at and m.kind = 'message'`;
@@ -86,6 +100,10 @@ function mailboxStatements({ table, rows, forEachRow, seq, rowLock }: SqlDialect
         ${GUARD}
       on conflict do nothing
       returning ${late(nameWithin(data))} as late`,
+
+    /** Loads the Job if it is due only after $3, and no transaction has locked it. */
+    waiting: `select ${JOB_COLUMNS} from ${jobs} j
+      where namespace = $1 and id = $2 and due_at + 0 > $3 and ${isUnlocked("$1", "$2")}`,
 
     whyNotSent: `select status, (select 1 from ${messages} and m.name = $3) as earlier,
         (select ${late("m")} from ${messages} and m.name = $3 and m.value <> '') as late

@@ -52,6 +52,7 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     bytewise: `collate "C"`,
     asId: `collate "default"`,
     strpos: "strpos",
+    jsonArrayOf: "json_agg",
     lastFailure: LAST_FAILURE,
     skipLocked: " for update skip locked",
     locked: " for update",

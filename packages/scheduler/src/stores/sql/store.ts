@@ -18,6 +18,7 @@ import { retentionMethods } from "./retention.ts";
 import { pauseMethods, scheduleMethods, scheduleSyncCalls } from "./schedules.ts";
 import { sqlSweeps } from "./sweeps.ts";
 import { sqlWaits } from "./waits.ts";
+import { sqlWakes } from "./wakes.ts";
 
 export interface SqlStore extends InternalStore {
   /** The database, in which a control plane keeps tables of its own. */
@@ -41,7 +42,8 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): SqlStore {
     closed = database.close();
     await closed;
   };
-  const jobs = jobMethods(database, driver);
+  const wakes = sqlWakes(database, driver);
+  const jobs = jobMethods(database, driver, wakes.announce);
   const plainData = sqlJobData(database, driver);
   const { locked, latestRuns } = jobDataStatements(database);
   return {
@@ -68,7 +70,8 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): SqlStore {
     ...jobs,
     flow: sqlFlow(database, driver),
     waits: sqlWaits(database),
-    mailbox: sqlMailbox(database),
+    mailbox: sqlMailbox(database, wakes),
+    wakes,
     jobData: driver.adaptJobData?.(plainData) ?? plainData,
     sweeps: sqlSweeps(database),
     transactions: driver.transactions,

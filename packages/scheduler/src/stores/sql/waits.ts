@@ -4,7 +4,7 @@ import type { Columns, Exec } from "../database.ts";
 import type { JobDataEntry } from "../job-data.ts";
 import { DELETED_CHILD } from "../needed-outcomes.ts";
 import { worksOf } from "../notifications.ts";
-import { entryNameOf, type Notice, type WaitStore } from "../waits.ts";
+import { entryNameOf, type WaitStore } from "../waits.ts";
 import { INDEX_ORDER, select } from "./builder.ts";
 import { sqlChildSummaries } from "./child-summaries.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
@@ -16,12 +16,8 @@ import { insertRows } from "./jobs.ts";
 import { LISTED_COLUMNS, readListed } from "./large-jobs.ts";
 
 const CALL: Columns = [...JOB_KEY, ["call", "call", "text"]];
-const TOKEN: Columns = [["token", "token", "text"]];
 
-/**
- * Children, messages and notices on a SQL database. A notice is a row that a trigger adds when a
- * Job's wait may be over.
- */
+/** The children and messages of a running Job, on a SQL database. */
 export function sqlWaits(database: SqlDatabase): WaitStore {
   const { exec } = database;
   const sql = waitStatements(database);
@@ -101,17 +97,15 @@ export function sqlWaits(database: SqlDatabase): WaitStore {
         await send(sql.markRead, [...identity(job), entryNameOf(message)]);
         return true;
       }),
-    notices: (limit) => select<Notice>(exec, sql.notices, [limit]),
-    dismiss: (items) => select<Notice>(exec, sql.dismiss, [{ columns: TOKEN, items }]),
   };
 }
 
 /**
- * The statements for a Job's children, messages and notices. $1 and $2 are the namespace and id of
+ * The statements for a Job's children and messages. $1 and $2 are the namespace and id of
  * the Job, unless $1 is the batch of rows `i`.
  */
-function waitStatements({ table, rows, seq, indexedBy, among, isUnlocked }: SqlDialect) {
-  const [jobs, data, notices] = [table("jobs"), table("job_data"), table("notices")];
+function waitStatements({ table, rows, seq, indexedBy }: SqlDialect) {
+  const [jobs, data] = [table("jobs"), table("job_data")];
   const children = `${jobs} j ${indexedBy("jobs_children")}`;
   const anyChild = (status: string): string => `(select 1 from ${children}
     where parent_id = i."id" and namespace = i."namespace"
@@ -160,16 +154,5 @@ function waitStatements({ table, rows, seq, indexedBy, among, isUnlocked }: SqlD
       order by ${seq} limit 1`,
 
     markRead: `update ${data} set value = '' where ${entries} and kind = 'message' and name = $4`,
-
-    /**
-     * Lists up to $1 notices, which name the Jobs whose wait may be over. Those of a locked Job are
-     * left for a later pass.
-     */
-    notices: `select namespace, id, cause, token from ${notices} n
-      where ${isUnlocked("n.namespace", "n.id")}
-      limit $1`,
-
-    dismiss: `delete from ${notices} where token ${among(`select i."token" from ${rows(TOKEN)} i`)}
-      returning namespace, id, cause, token, after_id as "afterId"`,
   };
 }

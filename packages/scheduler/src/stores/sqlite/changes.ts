@@ -7,7 +7,7 @@ import { FOREVER } from "@mesh/views";
 import { realTimers } from "../../model/real-timers.ts";
 import type { QueuedWork } from "../../model/records.ts";
 import type { Exec } from "../database.ts";
-import { type NewsListener, pauseNotice } from "../notifications.ts";
+import { HAS_NOTICES, type NewsListener, pauseNotice } from "../notifications.ts";
 import { select } from "../sql/builder.ts";
 import { jobStatements } from "../sql/job-statements.ts";
 import { SQLITE_DIALECT } from "./dialect.ts";
@@ -66,6 +66,7 @@ export function watchChanges(source: Source, notify: NewsListener): () => void {
     knownPauses = new Set(pauses.map(String));
     notify("jobs", [
       ...works,
+      HAS_NOTICES,
       ...added.map(([work, groupKey]) => pauseNotice({ queue: work, groupKey })),
     ]);
     for (const topic of ["schedules", "events", "output"] as const) notify(topic);

@@ -16,6 +16,7 @@ import { firstInstant, select } from "../sql/builder.ts";
 import { claimOperations } from "../sql/claim-operations.ts";
 import { claimStatements } from "../sql/claim-statements.ts";
 import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
+import { HAS_ENDED } from "../sql/job-data-statements.ts";
 import { takenJob } from "../sql/job-rows.ts";
 import { readUsage } from "../usage.ts";
 import { resultWriter } from "./batch-writes.ts";
@@ -28,6 +29,10 @@ const MAX_MARKED = 250;
 /** The most Jobs that one statement moves out of the lane `fifo`. */
 const MAX_MOVED = 5_000;
 
+/** Finds an ended Job that has dependents, because a batch write returns no columns. */
+const ENDED_AWAITED = `select 1 from mesh_jobs indexed by mesh_jobs_awaited
+  where ${HAS_ENDED} limit 1`;
+
 /** Returns SQLite's exchange, which stores results and claims Jobs in one transaction. */
 export function sqliteExchange(database: SqlDatabase, lastLimits: Map<string, unknown>): Exchange {
   const writeResults = resultWriter(database);
@@ -39,7 +44,8 @@ export function sqliteExchange(database: SqlDatabase, lastLimits: Map<string, un
       const expiredBy = request.keepsReservations ? Number.MIN_SAFE_INTEGER : now;
       const context = { send, now, expiredBy };
       const claimed = await claimQueues((queue) => transactionOf(context, queue), request, now);
-      return { stored, ...claimed };
+      const hasAwaited = stored.length > 0 && (await send(ENDED_AWAITED, [])).length > 0;
+      return { stored, hasAwaited, ...claimed };
     });
 }
 

@@ -6,6 +6,7 @@ import type { SqlDatabase } from "../../../src/stores/sql/dialect.ts";
 import { flowStatements } from "../../../src/stores/sql/flow-statements.ts";
 import { jobStatements } from "../../../src/stores/sql/job-statements.ts";
 import { listStatements } from "../../../src/stores/sql/lists.ts";
+import { wakeStatements } from "../../../src/stores/sql/wakes.ts";
 import { CLAIM, pickStatements } from "../../../src/stores/sqlite/claim-statements.ts";
 import { prepare } from "../../../src/stores/sqlite/statement.ts";
 import { sqliteStore } from "../../support/internal-stores.ts";
@@ -64,8 +65,6 @@ it.each([
   ["queuedHandlers", "queue"],
   ["predecessors", "debounced ordered queue ungrouped"],
   ["findByKey", "unique"],
-  ["takeEnded", "awaited"],
-  ["findWork", "awaited"],
   ["blockTurn", "debounced sorted"],
   ["outlook", "debounced queue sorted"],
   ["nextGroups", "sorted"],
@@ -83,6 +82,11 @@ it.each([
   const plan = planOf(statements[name]);
   expect(plan).toContain(expected);
   expect(plan).not.toMatch(/SCAN mesh_|TEMP B-TREE/);
+});
+
+it.each(Object.entries(wakeStatements(dialect)))("%s scans no Job or entry", (_, text) => {
+  const scans = planOf(text).match(/SCAN (mesh_jobs|mesh_job_data|[jcm])\b.*/g) ?? [];
+  expect(scans.filter((step) => !step.includes("mesh_jobs_awaited"))).toEqual([]);
 });
 
 it("progress seeks the data of each Job", () => {
