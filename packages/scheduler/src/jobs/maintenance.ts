@@ -167,6 +167,7 @@ async function passRetention(runtime: Runtime, lagMs: number): Promise<Retention
 
 /** Applies the deadline or the expiry of each Job, or corrects its `deadlineAt` or `deleteAt`. */
 export async function wakeJobs(runtime: Runtime, due: readonly JobRecord[]): Promise<void> {
+  if (due.length === 0) return;
   const { store } = runtime;
   const now = store.now();
   const events: PendingEvent[] = [];

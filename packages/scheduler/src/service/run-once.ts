@@ -14,7 +14,10 @@ import { nextStartAt } from "./next-due.ts";
 
 /** A century, because nothing renews a lease while a test moves its clock. */
 const LEASE_MS = 100 * 365 * 86_400_000;
-/** The most attempts of a pass. The rest of a pass reads all Jobs, so it cannot follow each one. */
+/**
+ * The most attempts of a pass. The rest of a pass reads all unfinished Jobs, so it cannot follow
+ * each one.
+ */
 const PASS_ATTEMPTS = 100;
 
 /** Its timers never fire, so a worker does only what it is asked, and keeps no process alive. */

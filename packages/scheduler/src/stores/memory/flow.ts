@@ -315,7 +315,7 @@ function claimOperations(tables: FlowTables, now: () => Instant) {
 function enqueueOperations(tables: FlowTables, now: () => Instant, notify: (topic: Topic) => void) {
   const { jobs, handlers } = tables;
   const holderOf = (work: string, uniqueKey: string): JobRecord | undefined =>
-    [...jobs.values()].find(
+    [...jobs.unfinished()].find(
       (job) =>
         job.work === work &&
         job.flow?.uniqueKey === uniqueKey &&
@@ -377,7 +377,7 @@ function enqueueOperations(tables: FlowTables, now: () => Instant, notify: (topi
  */
 export function isKeyTaken(jobs: Tables["jobs"], { work, flow }: JobRecord): boolean {
   if (flow?.uniqueKey === undefined) return false;
-  return [...jobs.values()].some(
+  return [...jobs.unfinished()].some(
     (job) =>
       job.work === work &&
       job.flow?.uniqueKey === flow.uniqueKey &&

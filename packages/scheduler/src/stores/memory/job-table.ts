@@ -1,19 +1,33 @@
-// The Jobs of the memory store, with the indexes that let a claim of one Job avoid a scan.
+// The Jobs of the memory store, with the indexes that let a claim and the background passes avoid
+// a scan.
 
 import type { QueuePosition } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import type { ChildrenFacts } from "@mesh/jobs/internal";
+import { compare } from "../../model/collections.ts";
 import { NO_GROUP } from "../../model/flow-keys.ts";
 import { parentOf } from "../../model/job-state.ts";
 import { isActive, isFinished, isLeased, isQueued } from "../../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
+import { type OldRunFilter, outcomeOfRun } from "../listing.ts";
+import { countLeading, type Order, updateSorted } from "./sorted.ts";
 
 /** The Jobs by `keyText`, in enqueue order. */
 export interface JobTable {
   get(key: string): JobRecord | undefined;
   has(key: string): boolean;
   values(): Iterable<JobRecord>;
+  /** The Jobs that are blocked, queued or on a worker, in the order in which they became so. */
+  unfinished(): Iterable<JobRecord>;
+  /** Up to `limit` Jobs whose deadline or expiry has come by `at`, the earliest first. */
+  dueBy(time: WakeTime, at: Instant, limit: number): readonly JobRecord[];
+  /** The earliest deadline or expiry. */
+  firstAt(time: WakeTime): Instant | undefined;
+  /** The finished Jobs with a status that were created after one time and by another, in order. */
+  finishedIn(status: string, span: { after: Instant; through: Instant }): readonly JobRecord[];
+  /** Up to `limit` finished runs beyond a history limit, the newest first. */
+  oldRuns(filter: OldRunFilter, limit: number): readonly JobRecord[];
   /** With `goesLast`, claims take the Job after the others of the same priority and due time. */
   set(key: string, job: JobRecord, goesLast?: boolean): void;
   delete(key: string): void;
@@ -28,6 +42,8 @@ export interface JobTable {
   /** The indexes of each handler's Jobs, by handler name. */
   readonly indexes: ReadonlyMap<string, WorkIndex>;
 }
+
+type WakeTime = "deadlineAt" | "deleteAt";
 
 export interface Row extends QueuePosition {
   readonly job: JobRecord;
@@ -55,13 +71,17 @@ export interface WorkIndex {
   promoted?: { readonly turns: ReadonlySet<string>; readonly at: Instant };
 }
 
-type Order = (a: Row, b: Row) => number;
-
-export const bySerial: Order = (a, b) => a.serial - b.serial;
-const byDueAt: Order = (a, b) => a.dueAt - b.dueAt || a.serial - b.serial;
+export const bySerial: Order<Row> = (a, b) => a.serial - b.serial;
+const byDueAt: Order<Row> = (a, b) => a.dueAt - b.dueAt || a.serial - b.serial;
 /** `compareQueued` without its validation. */
-export const byStart: Order = (a, b) =>
+export const byStart: Order<Row> = (a, b) =>
   b.priority - a.priority || a.dueAt - b.dueAt || a.seq - b.seq;
+
+const byWakeTime: Order<Row> = (a, b) => wakeTimeOf(a) - wakeTimeOf(b) || a.serial - b.serial;
+const byCreation: Order<Row> = (a, b) =>
+  a.job.createdAt - b.job.createdAt || compare(a.job.id, b.job.id) || a.serial - b.serial;
+
+const wakeTimeOf = ({ job }: Row): Instant => job.deadlineAt ?? job.deleteAt ?? Infinity;
 
 export function jobTable(): JobTable {
   const jobs = new Map<string, JobRecord>();
@@ -73,7 +93,25 @@ export function jobTable(): JobTable {
   const runsOfChildren = new Map<string, string>();
   /** The number of unfinished and of failed children, by `callKey`. */
   const counts = { unfinished: new Map<string, number>(), failed: new Map<string, number>() };
+  const unfinished = new Map<string, JobRecord>();
+  const waking: Record<WakeTime, Row[]> = { deadlineAt: [], deleteAt: [] };
+  /** The finished Jobs by creation time: those of each status, and those of each `historyKey`. */
+  const finished = new Map<string, Row[]>();
   let nextSerial = 0;
+  const updateIndexes = (row: Row, action: "add" | "delete"): void => {
+    const { job } = row;
+    updateIndex(indexOf(row), row, action);
+    const list = waking[job.deadlineAt === undefined ? "deleteAt" : "deadlineAt"];
+    if (wakeTimeOf(row) < Infinity) updateSorted(list, byWakeTime, row, action);
+    if (!isFinished(job)) return;
+    const ofSchedule = job.scheduleUid ? [historyKey(job.scheduleUid, outcomeOfRun(job))] : [];
+    for (const key of [job.status, ...ofSchedule]) {
+      const own = finished.get(key) ?? [];
+      updateSorted(own, byCreation, row, action);
+      if (own.length > 0) finished.set(key, own);
+      else finished.delete(key);
+    }
+  };
   const countChild = (job: JobRecord | undefined, change: number): void => {
     const parent = job?.status === "succeeded" ? undefined : job && parentOf(job);
     if (job === undefined || parent === undefined) return;
@@ -103,11 +141,13 @@ export function jobTable(): JobTable {
     const run = row && !isFinished(row.job) ? parentOf(row.job)?.run : undefined;
     if (row && run) runsOfChildren.set(key, keyText({ ...run, namespace: row.job.namespace }));
     else runsOfChildren.delete(key);
-    if (before !== undefined) updateIndex(indexOf(before), before, "delete");
+    if (row && !isFinished(row.job)) unfinished.set(key, row.job);
+    else unfinished.delete(key);
+    if (before !== undefined) updateIndexes(before, "delete");
     if (row === undefined) rows.delete(key);
     else {
       rows.set(key, row);
-      updateIndex(indexOf(row), row, "add");
+      updateIndexes(row, "add");
     }
   };
   return {
@@ -115,6 +155,22 @@ export function jobTable(): JobTable {
     get: (key) => jobs.get(key),
     has: (key) => jobs.has(key),
     values: () => jobs.values(),
+    unfinished: () => unfinished.values(),
+    dueBy(time, at, limit) {
+      const count = countLeading(waking[time], (row) => wakeTimeOf(row) <= at);
+      return jobsOf(waking[time].slice(0, Math.min(count, limit)));
+    },
+    firstAt: (time) => waking[time][0]?.job[time],
+    finishedIn(status, { after, through }) {
+      const own = finished.get(status) ?? [];
+      const countBy = (at: Instant): number => countLeading(own, ({ job }) => job.createdAt <= at);
+      return jobsOf(own.slice(countBy(after), countBy(through)));
+    },
+    oldRuns({ scheduleUid, outcome, keep }, limit) {
+      const own = finished.get(historyKey(scheduleUid, outcome)) ?? [];
+      const end = Math.max(0, own.length - keep);
+      return jobsOf(own.slice(Math.max(0, end - limit), end)).reverse();
+    },
     hasUnfinishedChildren: (run) => [...runsOfChildren.values()].includes(keyText(run)),
     childrenOf: (parent) =>
       Array.from(families.get(keyText(parent)) ?? [], (key) => jobs.get(key) as JobRecord),
@@ -177,6 +233,10 @@ function parentKeyOf(job: JobRecord | undefined): string | undefined {
   return job && parent && keyText({ namespace: job.namespace, id: parent.id });
 }
 
+const jobsOf = (rows: readonly Row[]): JobRecord[] => rows.map(({ job }) => job);
+
+const historyKey = (scheduleUid: string, outcome: string): string => `${scheduleUid} ${outcome}`;
+
 const callKey = (parent: JobKey, call: string): string => `${keyText(parent)}\n${call}`;
 
 const keyOf = ({ flow }: JobRecord): string => flow?.debounceKey ?? flow?.uniqueKey ?? "";
@@ -193,13 +253,8 @@ const emptyIndex = (): WorkIndex => ({
 function updateIndex(index: WorkIndex, row: Row, action: "add" | "delete"): void {
   const { job } = row;
   if (!isActive(job)) return;
-  const updateList = (rows: Row[], order: Order): void => {
-    const position = countLeading(rows, (other) => order(other, row) < 0);
-    if (action === "add") rows.splice(position, 0, row);
-    // Most claims take the first row, and unlike `splice`, `shift` does not move the others.
-    else if (position === 0) rows.shift();
-    else rows.splice(position, 1);
-  };
+  const updateList = (rows: Row[], order: Order<Row>): void =>
+    updateSorted(rows, order, row, action);
   if (isLeased(job)) index.leased[action](row);
   if (job.flow?.debounceKey !== undefined) index.debounced[action](row);
   const key = keyOf(job);
@@ -217,17 +272,4 @@ function updateIndex(index: WorkIndex, row: Row, action: "add" | "delete"): void
   updateList(group.byStart, byStart);
   if (group.bySerial.length > 0) index.groups.set(groupKey, group);
   else index.groups.delete(groupKey);
-}
-
-/**
- * Counts by binary search the leading rows that satisfy `isLeading`. No later row may satisfy it.
- */
-function countLeading(rows: readonly Row[], isLeading: (row: Row) => boolean): number {
-  let [low, high] = [0, rows.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (isLeading(rows[middle] as Row)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

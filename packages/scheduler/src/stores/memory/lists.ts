@@ -1,6 +1,6 @@
 import type { JobStatus } from "@mesh/jobs";
 import { compare } from "../../model/collections.ts";
-import { isClaimed, isFinished } from "../../model/phase.ts";
+import { isClaimed } from "../../model/phase.ts";
 import type { LedgerRecord, ScheduleKey, ScheduleRecord } from "../../model/records.ts";
 import { keyText } from "../../model/records.ts";
 import {
@@ -83,14 +83,7 @@ export function listMethods(tables: Tables) {
     },
     loadSchedules: async (uids) =>
       uids.flatMap((uid) => schedules.get(uid) ?? []).filter((one) => one.deletedAt === undefined),
-    listOldRuns: async (filters, limit) =>
-      filters.flatMap(({ scheduleUid, outcome, keep }) =>
-        [...jobs.values()]
-          .filter((job) => job.scheduleUid === scheduleUid && isFinished(job))
-          .filter(({ status }) => (status === "succeeded") === (outcome === "succeeded"))
-          .sort((a, b) => byCreation(b, a))
-          .slice(keep, keep + limit),
-      ),
+    listOldRuns: async (filters, limit) => filters.flatMap((one) => jobs.oldRuns(one, limit)),
     async listSuccesses(occurrences) {
       const namespaces = new Map(occurrences.map((one) => [one.scheduleUid, one.namespace]));
       return [...ledger.values()].filter(({ scheduleUid, jobId: id = "", finalStatus }) => {

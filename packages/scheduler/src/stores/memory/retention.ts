@@ -1,22 +1,20 @@
 import type { Instant } from "@mesh/input";
 import { earliest } from "../../model/collections.ts";
-import { isFinished } from "../../model/phase.ts";
 import type { KeptRecords, ScheduleRecord } from "../../model/records.ts";
 import type { InternalStore } from "../store.ts";
 import type { SweepPosition, SweepStore } from "../sweeps.ts";
-import { dueBy, type Tables } from "./tables.ts";
+import { countLeading, deleteRange } from "./sorted.ts";
+import type { Tables } from "./tables.ts";
 
 /** The memory store's deadlines and retention. It leaves every expired Job to its caller. */
 export function retentionMethods(tables: Tables, now: () => Instant) {
   const { jobs } = tables;
   return {
-    overdueJobs: async (limit) => dueBy(jobs.values(), now(), limit, (job) => job.deadlineAt),
+    overdueJobs: async (limit) => jobs.dueBy("deadlineAt", now(), limit),
     nextWakeAt: async (only) =>
-      earliest(
-        [...jobs.values()].map((job) => job.deadlineAt ?? (only ? undefined : job.deleteAt)),
-      ),
+      earliest([jobs.firstAt("deadlineAt"), only ? undefined : jobs.firstAt("deleteAt")]),
     async deleteExpired({ limit, lagMs = 0 }) {
-      const undecided = dueBy(jobs.values(), now() - lagMs, limit, (job) => job.deleteAt);
+      const undecided = jobs.dueBy("deleteAt", now() - lagMs, limit);
       return { isBusy: false, hasMore: undecided.length === limit, undecided };
     },
     // Only a control plane keeps latest runs, and it needs a SQL store.
@@ -39,12 +37,9 @@ function memorySweeps({ jobs }: Tables, now: () => Instant): SweepStore {
   const positions = new Map<string, Map<string, SweepPosition>>();
   return {
     async examine({ status, keepMs, after }) {
-      const found = [...jobs.values()]
-        .filter((job) => job.status === status && isFinished(job))
-        .filter(({ createdAt }) => createdAt > after && createdAt <= now() - keepMs);
-      if (found.length === 0) return undefined;
-      const throughAt = found.reduce((at, { createdAt }) => Math.max(at, createdAt), after);
-      return { jobs: found, throughAt, hasMore: false };
+      const found = jobs.finishedIn(status, { after, through: now() - keepMs });
+      const last = found.at(-1);
+      return last && { jobs: found, throughAt: last.createdAt, hasMore: false };
     },
     positions: async (settings) => [...(positions.get(settings)?.values() ?? [])],
     async save(settings, position) {
@@ -61,11 +56,11 @@ export function forget(
   now: Instant,
   { ledgerMs, evidenceMs }: KeptRecords,
 ): void {
-  for (const [key, row] of ledger) {
-    if (row.scheduleUid === uid && Math.max(row.lastAt, row.decidedAt) < now - ledgerMs)
-      ledger.delete(key);
-  }
-  const kept = (evidence.get(uid) ?? []).filter(({ at }) => at >= now - evidenceMs);
-  if (kept.length > 0) evidence.set(uid, kept);
-  else evidence.delete(uid);
+  ledger.deleteBefore(uid, now - ledgerMs);
+  const entries = evidence.get(uid) ?? [];
+  deleteRange(
+    entries,
+    0,
+    countLeading(entries, ({ at }) => at < now - evidenceMs),
+  );
 }

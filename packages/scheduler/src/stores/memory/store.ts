@@ -5,7 +5,6 @@ import { isActive, isBlocked, isLeased, isRequestedRun, leasedUntil } from "../.
 import type {
   JobRecord,
   JobWrite,
-  LedgerRecord,
   Pause,
   ScheduleChange,
   ScheduleFacts,
@@ -20,9 +19,11 @@ import { type InternalStore, LOCAL_CLOCK } from "../store.ts";
 import { isKeyTaken, memoryFlow } from "./flow.ts";
 import { memoryJobData, removeJobData } from "./job-data.ts";
 import { jobTable } from "./job-table.ts";
+import { ledgerTable } from "./ledger-table.ts";
 import { listMethods, memoryManage } from "./lists.ts";
 import { memoryMonitor } from "./monitor.ts";
 import { forget, retentionMethods } from "./retention.ts";
+import { countLeading } from "./sorted.ts";
 import { dueBy, type Tables } from "./tables.ts";
 import { memoryWaits, noticeWrite } from "./waits.ts";
 import { memoryWakes } from "./wakes.ts";
@@ -42,7 +43,7 @@ export function createMemoryStore(now: () => Instant, { standsStill = false } = 
     watched: new Set(),
     notices: new Set(),
     schedules: new Map(),
-    ledger: new Map(),
+    ledger: ledgerTable(),
     evidence: new Map(),
   };
   const { emit: notify, listen } = emitter<Parameters<NewsListener>>();
@@ -115,13 +116,13 @@ function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: New
     largeSizes: async () => [],
     loadJobs: async (keys) => keys.flatMap((key) => jobs.get(keyText(key)) ?? []),
     async lapsedJobs(works, limit, options) {
-      const own = [...jobs.values()].filter(
+      const own = [...jobs.unfinished()].filter(
         ({ work }) => options?.ofAllHandlers || works.includes(work),
       );
       return dueBy(own, now(), limit, (job) => job.leaseExpiresAt);
     },
     async nextLeaseEnd(works) {
-      const own = [...jobs.values()].filter(({ work }) => works.includes(work));
+      const own = [...jobs.unfinished()].filter(({ work }) => works.includes(work));
       return earliest(own.map((job) => job.leaseExpiresAt));
     },
     async keepJobs(records, leaseMs) {
@@ -154,21 +155,15 @@ function writeJob(tables: Tables, write: JobWrite): boolean {
     jobs.delete(key);
     removeJobData(tables, before);
   }
-  const row = final && ledger.get(rowKey(final));
-  if (row !== undefined) ledger.set(rowKey(row), final?.replacement ?? { ...row, ...final });
+  const row = final && ledger.get(final);
+  if (row !== undefined) ledger.set(final?.replacement ?? { ...row, ...final });
   return true;
 }
-
-const rowKey = ({
-  scheduleUid,
-  lastAt,
-  origin,
-}: Pick<LedgerRecord, "scheduleUid" | "lastAt" | "origin">) => `${scheduleUid} ${lastAt} ${origin}`;
 
 function scheduleMethods(tables: Tables, now: () => Instant, notify: (topic: Topic) => void) {
   const { schedules, jobs, ledger } = tables;
   const blockedRuns = ({ uid, blockedBy }: ScheduleRecord, limit: number): readonly JobRecord[] =>
-    [...(blockedBy === undefined ? [] : jobs.values())]
+    [...(blockedBy === undefined ? [] : jobs.unfinished())]
       .filter((job) => job.scheduleUid === uid && isBlocked(job))
       .sort((a, b) => +isRequestedRun(a) - +isRequestedRun(b) || a.createdAt - b.createdAt)
       .slice(0, limit);
@@ -181,16 +176,13 @@ function scheduleMethods(tables: Tables, now: () => Instant, notify: (topic: Top
     withChildren: runKeysOf(record).flatMap((key) =>
       jobs.hasUnfinishedChildren(key) ? key.id : [],
     ),
-    ahead: [...ledger.values()].filter(
-      ({ scheduleUid, lastAt, origin }) =>
-        scheduleUid === record.uid &&
-        lastAt > Math.min(record.baseAt, now()) &&
-        origin === "schedule",
-    ),
+    ahead: ledger
+      .rowsOf(record.uid, Math.min(record.baseAt, now()))
+      .filter(({ origin }) => origin === "schedule"),
   });
   const withAllRuns = (record: ScheduleRecord): ScheduleRecord => {
     if ((JSON.parse(record.runs) as unknown[]).length < KEPT_RUNS) return record;
-    const unfinished = [...jobs.values()].filter(
+    const unfinished = [...jobs.unfinished()].filter(
       (job) => job.scheduleUid === record.uid && isActive(job),
     );
     const ids = new Set([...unfinished, ...runKeysOf(record)].map(({ id }) => id));
@@ -248,8 +240,8 @@ function scheduleMethods(tables: Tables, now: () => Instant, notify: (topic: Top
       const found = [...schedules.values()].find(
         (one) => one.namespace === namespace && one.name === name && one.deletedAt === undefined,
       );
-      const runTimes = [...(runsIn ? ledger.values() : [])]
-        .filter(({ scheduleUid, outcome }) => scheduleUid === found?.uid && outcome === "create")
+      const runTimes = (found && runsIn ? ledger.rowsOf(found.uid) : [])
+        .filter(({ outcome }) => outcome === "create")
         .map(({ lastAt }) => lastAt);
       const facts = found && { ...factsOf(withAllRuns(found)), runTimes };
       const { answer: result, change } = edit(facts);
@@ -264,14 +256,22 @@ function applyChange(tables: Tables, { record, ...change }: ScheduleChange): voi
   const { jobs, schedules, ledger, evidence } = tables;
   for (const job of change.jobs ?? []) if (!jobs.has(keyText(job))) jobs.set(keyText(job), job);
   for (const write of change.writes ?? []) writeJob(tables, write);
-  for (const row of change.ledger ?? []) ledger.set(rowKey(row), row);
-  const known = evidence.get(record.uid) ?? [];
-  if (change.evidence !== undefined) evidence.set(record.uid, [...known, change.evidence]);
+  for (const row of change.ledger ?? []) ledger.set(row);
+  if (change.evidence !== undefined) {
+    const { at } = change.evidence;
+    const entries = evidence.get(record.uid) ?? [];
+    entries.splice(
+      countLeading(entries, (entry) => entry.at <= at),
+      0,
+      change.evidence,
+    );
+    evidence.set(record.uid, entries);
+  }
   schedules.set(record.uid, record);
   if (!change.isRemoved) return;
   schedules.delete(record.uid);
   evidence.delete(record.uid);
-  for (const [key, row] of ledger) if (row.scheduleUid === record.uid) ledger.delete(key);
+  ledger.deleteAll(record.uid);
 }
 
 function wakeAhead({ schedules, jobs }: Tables, at: Instant, notify: (topic: Topic) => void): void {
@@ -279,7 +279,7 @@ function wakeAhead({ schedules, jobs }: Tables, at: Instant, notify: (topic: Top
     const isAhead = (one.wakeAt ?? at) > at && one.baseAt > at;
     if (isAhead) schedules.set(uid, { ...one, wakeAt: at });
   }
-  for (const job of jobs.values()) {
+  for (const job of jobs.unfinished()) {
     if ((job.dueAt ?? at) <= at) continue;
     // Only a Job whose last write is in the future shows that the clock was set back.
     const isAhead = (storedState(job).job?.updatedAt ?? job.createdAt) > at;

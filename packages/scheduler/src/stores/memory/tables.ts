@@ -1,8 +1,9 @@
 import type { Instant } from "@mesh/input";
-import type { JobWrite, LedgerRecord, ScheduleRecord } from "../../model/records.ts";
+import type { JobWrite, ScheduleRecord } from "../../model/records.ts";
 import type { Edge, EdgeState, JobDataEntry } from "../job-data.ts";
 import type { Notice } from "../wakes.ts";
 import type { JobTable } from "./job-table.ts";
+import type { LedgerTable } from "./ledger-table.ts";
 
 export interface Tables {
   readonly jobs: JobTable;
@@ -15,9 +16,9 @@ export interface Tables {
   readonly watched: Set<string>;
   readonly notices: Set<Notice>;
   readonly schedules: Map<string, ScheduleRecord>;
-  readonly ledger: Map<string, LedgerRecord>;
-  /** The stored inputs of each schedule's decisions, with their times, by the schedule's uid. */
-  readonly evidence: Map<string, readonly { readonly at: Instant; readonly text: string }[]>;
+  readonly ledger: LedgerTable;
+  /** The stored inputs of each schedule's decisions, the oldest first, by the schedule's uid. */
+  readonly evidence: Map<string, { readonly at: Instant; readonly text: string }[]>;
 }
 
 /**

@@ -100,7 +100,7 @@ export function memoryWaits(
     watch: async (job) => void watched.add(keyText(job)),
     async addChildren(parent, step, children) {
       if (entryOf(parent, step.kind, step.name)?.value === step.value) return true;
-      const taken = firstTaken([...jobs.values()], children);
+      const taken = firstTaken(jobs, children);
       if (taken !== undefined) return taken;
       if (!writeEntry(tables, parent, step)) return false;
       watched.add(keyText(parent));
@@ -142,15 +142,13 @@ export function memoryWaits(
   return { waits, mailbox };
 }
 
-function firstTaken(
-  existing: readonly JobRecord[],
-  added: readonly JobRecord[],
-): JobRecord | undefined {
+function firstTaken(jobs: Tables["jobs"], added: readonly JobRecord[]): JobRecord | undefined {
   const namesOf = (job: JobRecord): readonly string[] =>
     job.flow?.uniqueKey && !hasEnded(job)
       ? [keyText(job), `${job.work}\n${job.flow.uniqueKey}`]
       : [keyText(job)];
-  const used = new Set(existing.flatMap(namesOf));
+  const used = new Set([...jobs.unfinished()].flatMap(namesOf));
+  for (const key of added.map(keyText)) if (jobs.has(key)) used.add(key);
   return added.find((job) => namesOf(job).some((name) => used.size === used.add(name).size));
 }
 
