@@ -131,7 +131,7 @@ export const backlogs: Section = {
     {
       name: "retries",
       unit: "the first attempt fails",
-      size: 100,
+      size: 50,
       mesh: (t) =>
         mesh.drain(
           t,
@@ -177,7 +177,7 @@ export const backlogs: Section = {
     {
       name: "complete",
       unit: "`complete` in the handler's transaction",
-      size: 50,
+      size: 30,
       stores: ["postgres"],
       async mesh(t) {
         const pool = mesh.poolOf(t);

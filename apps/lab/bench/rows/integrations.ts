@@ -37,13 +37,13 @@ export const integrations: Section = {
     {
       name: "dashboard-overview",
       unit: "the overview of N failed Jobs",
-      size: 500,
+      size: 200,
       mesh: (t) =>
-        timeRequests(t, "GET", [
+        timeRequests(t, [
           "queue/overview",
-          "queue/activity",
-          "queue/failures",
-          "queue/retries",
+          "queue/activity?range=week",
+          "queue/failures?maxJobs=500",
+          "queue/retries?maxJobs=500",
         ]),
     },
     {
@@ -51,11 +51,7 @@ export const integrations: Section = {
       unit: "a page of N failed Jobs, their totals, and one Job",
       size: 200,
       mesh: (t) =>
-        timeRequests(t, "GET", [
-          "queue/jobs?limit=50&status=failed",
-          "queue/totals",
-          "queue/jobs/j0",
-        ]),
+        timeRequests(t, ["queue/jobs?limit=50&status=failed", "queue/totals", "queue/jobs/j0"]),
     },
     {
       name: "dashboard-retry",
@@ -89,7 +85,7 @@ export const integrations: Section = {
     {
       name: "cli-apply",
       unit: "`mesh apply` of N new CronJobs to a fleet's server",
-      size: 10,
+      size: 5,
       async mesh(t) {
         const { apply } = await startFleet(t);
         assert.match(await t.time(apply, 1), new RegExp(`s${t.size - 1}\\b`));
@@ -134,9 +130,9 @@ async function serveDashboard(t: Trial, { handler }: mesh.Mesh): Promise<string>
   return url;
 }
 
-async function timeRequests(t: Trial, method: string, paths: readonly string[]): Promise<void> {
+async function timeRequests(t: Trial, paths: readonly string[]): Promise<void> {
   const url = await serveDashboard(t, await mesh.withHistory(t, mesh.fail));
-  await t.time(() => Promise.all(paths.map((path) => request(method, url + path))), 1);
+  await t.time(() => Promise.all(paths.map((path) => request("GET", url + path))), 1);
 }
 
 async function request(method: string, url: string): Promise<void> {

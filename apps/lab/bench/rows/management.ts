@@ -16,7 +16,7 @@ export const management: Section = {
     {
       name: "retry-many",
       unit: "one of N failed Jobs",
-      size: 200,
+      size: 100,
       async mesh(t) {
         const scheduler = await mesh.withHistory(t, mesh.fail);
         await t.time(() => scheduler.retryMany({ work: "w" }));
@@ -174,19 +174,19 @@ export const management: Section = {
     {
       name: "search",
       unit: "a search without matches in N finished Jobs",
-      size: 500,
+      size: 200,
       mesh: (t) => lookUp(t, (s) => countMatches(s, { search: "nobody" }), 0),
     },
     {
       name: "find-unique",
       unit: "`jobs({ unique })` for the oldest of N finished Jobs",
-      size: 1000,
+      size: 500,
       mesh: (t) => lookUp(t, (s) => countMatches(s, { unique: "k0" }), 1),
     },
     {
       name: "dry-run",
       unit: "a dry run of `deleteMany` for N finished Jobs",
-      size: 500,
+      size: 300,
       mesh: (t) =>
         lookUp(
           t,

@@ -114,7 +114,7 @@ export const schedules: Section = {
     {
       name: "find-schedule",
       unit: "`schedules({ name, key })` among N",
-      size: 300,
+      size: 200,
       async mesh(t) {
         const scheduler = await synced(t);
         await t.each(() => expectSchedule(scheduler, t.size - 1), 10);

@@ -44,7 +44,7 @@ export const steps: Section = {
     {
       name: "step-backlog",
       unit: "one of N Jobs with 3 steps",
-      size: 60,
+      size: 40,
       mesh: (t) =>
         mesh.drain(t, ({ step }: HandlerContext) => repeat(3, (i) => step(`s${i}`, () => i))),
       dbos: (t) =>
@@ -55,7 +55,7 @@ export const steps: Section = {
     {
       name: "sleep-backlog",
       unit: "one of N Jobs with a step that is delayed by 20 ms",
-      size: 40,
+      size: 20,
       mesh: (t) =>
         mesh.drain(t, ({ step }: HandlerContext) => step("s", () => 1, { delaySeconds: 0.02 })),
       dbos: (t) =>
@@ -98,7 +98,7 @@ export const steps: Section = {
     {
       name: "parents",
       unit: "one of N Jobs with 3 children",
-      size: 30,
+      size: 20,
       mesh: (t) => families(t, t.size, 3),
       bullmq: (t) => bullmqFamilies(t, t.size, 3),
     },
