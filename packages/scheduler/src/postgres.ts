@@ -6,7 +6,6 @@ import { callerEnqueue } from "./stores/postgres/caller-enqueue.ts";
 import { withDatabaseClock } from "./stores/postgres/clock.ts";
 import { readStatuses } from "./stores/postgres/commit-watcher.ts";
 import { postgresDatabase } from "./stores/postgres/database.ts";
-import { withEscapedStepNames } from "./stores/postgres/escaped-step-names.ts";
 import {
   AWAIT_QUEUES,
   LOCK_QUEUE,
@@ -86,7 +85,6 @@ export function postgresStore(
     peers: isClockReal ? peers : undefined,
     transactions,
     wakeGroups: postgresGroupWaker(clocked),
-    adaptJobData: withEscapedStepNames,
     ...callerEnqueue(database),
     checkOpen: (transaction) => checkOpen(database.within(transaction)),
     checkHoldsLocks: checkOpen,

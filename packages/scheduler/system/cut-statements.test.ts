@@ -147,6 +147,8 @@ it("a Job does all its work once, whichever of its statements meets an outage", 
   );
   expect(wrong).toEqual([]);
   // Each kind has met the writes of three steps, the children and the enqueue.
-  const writes = cuts.filter(({ at }) => /^insert into mesh\.job|mesh\.enqueue/.test(at.text));
+  const writes = cuts.filter(({ at }) =>
+    /^insert into mesh\.job|^update mesh\.jobs set has_waits|mesh\.enqueue/.test(at.text),
+  );
   expect(writes.length).toBeGreaterThanOrEqual(6 * Object.keys(OUTAGES).length);
 });

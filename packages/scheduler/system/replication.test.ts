@@ -233,8 +233,8 @@ describe.each(Object.entries(ENDINGS))("without the standby, and with %s", (_, e
     };
     const { scheduler } = await open(work, ({ jobData }) => ({
       jobData: {
-        writeStep(...entry) {
-          const result = jobData.writeStep(...entry);
+        tryWriteSteps(writes) {
+          const result = jobData.tryWriteSteps(writes);
           void outcomeOf(result).then((outcome) => outcomes.push(outcome));
           return result;
         },

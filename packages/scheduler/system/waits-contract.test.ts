@@ -1,4 +1,5 @@
 import { interruptedJobsContract } from "../test/contracts/interrupted-jobs.ts";
+import { journalWritesContract } from "../test/contracts/journal-writes.ts";
 import { resumptionContract } from "../test/contracts/resumption.ts";
 import { waitsContract } from "../test/contracts/waits.ts";
 import { workContracts } from "../test/contracts/work-contracts.ts";
@@ -14,3 +15,4 @@ waitsContract("PostgreSQL", storeAt);
 resumptionContract("PostgreSQL", storeAt);
 workContracts("PostgreSQL", storeAt);
 interruptedJobsContract("PostgreSQL", storeAt);
+journalWritesContract("PostgreSQL", storeAt);

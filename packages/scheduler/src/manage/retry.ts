@@ -73,10 +73,10 @@ export async function discardMessage(
 ): Promise<void> {
   const { waits, now } = runtime.store;
   if ((await planRetries(runtime, [job], new Map())).retries.length === 0) return;
-  const message = await waits.oldestUnread(job, name);
+  const [message] = await waits.oldestMessages(job, [name]);
   // All discarded messages of one name share one entry, so that they cannot fill the journal.
   const entry = { name: storedName("error", name, "discarded"), value: "{}", at: now() };
-  if (message && (await waits.markRead(job, { ...entry, kind: "step" }, message))) return;
+  if (message && (await waits.markRead(job, [{ ...entry, kind: "step" }], message))) return;
   throw rangeError(
     "conflict",
     `${job.id} was not retried: it has no unread message ${quote(name)}`,

@@ -9,9 +9,16 @@ export type Statement = readonly [text: string, values: readonly unknown[]];
 
 /**
  * Commits the statements together, in their order and in one round trip, and returns the rows of
- * each. Each sees the writes of those before it.
+ * each. Each sees the writes of those before it. `check` sees the rows before the commit, and rolls
+ * the writes back by throwing; that costs a second round trip.
  */
-export type ExecAll = (statements: readonly Statement[]) => Promise<readonly (readonly Row[])[]>;
+export type ExecAll = (
+  statements: readonly Statement[],
+  check?: (results: Results) => void,
+) => Promise<Results>;
+
+/** The rows of each of several statements. */
+export type Results = readonly (readonly Row[])[];
 
 /** Access to a PostgreSQL or SQLite database. */
 export interface Database extends Dialect {

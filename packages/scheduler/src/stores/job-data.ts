@@ -72,6 +72,12 @@ export interface EdgeState extends Edge {
 export const isFinalEdge = ({ status }: EdgeState): boolean =>
   status === "succeeded" || status === "cancelled" || status === "expired";
 
+/** An entry to store for a Job, unless the Job has changed since `job` was read. */
+export interface EntryWrite {
+  readonly job: JobRecord;
+  readonly entry: JobDataEntry;
+}
+
 export interface JobDataStore {
   /**
    * A Job's entries in the order of their first writes, without outcomes, messages and dependents.
@@ -93,6 +99,13 @@ export interface JobDataStore {
    * changed since it was read, other than by succeeding.
    */
   writeReport(job: JobRecord, entry: JobDataEntry): Promise<void>;
+  /**
+   * `writeStep` for many Jobs in one statement, which waits for no Job's lock. A write with the
+   * result false may only have been skipped, and is to be repeated with `writeStep`.
+   */
+  tryWriteSteps(writes: readonly EntryWrite[]): Promise<readonly boolean[]>;
+  /** The same for `writeReport`. */
+  tryWriteReports(writes: readonly EntryWrite[]): Promise<readonly boolean[]>;
   /** Updates a Job in a caller's open transaction. False after a version conflict. */
   saveWithin(transaction: unknown, write: JobWrite): Promise<boolean>;
   /** The `keys` whose Job is pending or running. */

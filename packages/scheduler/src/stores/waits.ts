@@ -1,4 +1,5 @@
 import type { Instant } from "@mesh/input";
+import type { JobWaitFor } from "@mesh/jobs";
 import type { ChildrenFacts } from "@mesh/jobs/internal";
 import type { JobKey, JobRecord } from "../model/records.ts";
 import type { ChildSummaries } from "./child-summaries.ts";
@@ -17,6 +18,47 @@ export interface Message {
 export interface UnreadMessage extends Omit<Message, "value"> {
   readonly sentAt: Instant;
 }
+
+/** The oldest unread message with its name. */
+export interface OldestMessage extends UnreadMessage {
+  /** Orders the messages of a Job by their arrival. */
+  readonly rank: number;
+  /** Absent if many names were read together. */
+  readonly value: string | undefined;
+}
+
+/** The state of what a Job was waiting for. */
+export interface AwaitedFacts {
+  /** By name. Undefined for an awaited name that has no unread message. */
+  readonly messages: ReadonlyMap<string, OldestMessage | undefined>;
+  /** By call. */
+  readonly progress: ReadonlyMap<string, ChildrenFacts>;
+  /** By call, with all results. A store leaves out the calls that are costly to read. */
+  readonly children: ReadonlyMap<string, ChildSummaries>;
+}
+
+/** An entry of the kind `step`, or the `outcome` of a call, whose value is null if it is large. */
+export type JournalRow =
+  | (JobDataEntry & { readonly kind: "step" })
+  | { readonly kind: "outcome"; readonly name: string; readonly value: string | null };
+
+export interface Resumption {
+  /** In the order of their first writes. */
+  readonly journal: readonly JournalRow[];
+  readonly awaited: AwaitedFacts;
+}
+
+export const awaitedNamesOf = (waits: readonly JobWaitFor[]): readonly string[] =>
+  waits.flatMap((wait) => (wait.kind === "message" ? wait.name : []));
+
+export const messagesByName = (
+  names: readonly string[],
+  found: readonly OldestMessage[],
+): AwaitedFacts["messages"] =>
+  new Map([
+    ...names.map((name) => [name, undefined] as const),
+    ...found.map((message) => [message.name, message] as const),
+  ]);
 
 export const MAX_UNREAD = 1_000;
 
@@ -38,12 +80,17 @@ export interface WaitStore {
    * run again after a retry.
    */
   held(jobs: readonly JobKey[]): Promise<readonly JobKey[]>;
-  /** From now on, makes the store add a `Notice` when this running Job is queued again or ends. */
-  watch(job: JobRecord): Promise<void>;
+  /** Reads, in one round trip, what a Job needs to run again after these waits. */
+  resume(job: JobRecord, waits: readonly JobWaitFor[]): Promise<Resumption>;
   /**
-   * Atomically stores the step and the children, and calls `watch` for the parent. It is safe to
-   * repeat. Returns true on success, false if the parent has changed, or else the first child whose
-   * id or unique key is taken.
+   * Stores the entries of a wait, and from now on adds a `Notice` when this running Job is queued
+   * again or ends. Returns false, and does neither, if the Job has changed.
+   */
+  watch(job: JobRecord, entries: readonly JobDataEntry[]): Promise<boolean>;
+  /**
+   * Atomically stores the children, and calls `watch` with the step. It is safe to repeat. Returns
+   * true on success, false if the parent has changed, or else the first child whose id or unique
+   * key is taken.
    */
   addChildren(
     parent: JobRecord,
@@ -76,9 +123,14 @@ export interface WaitStore {
    */
   outcome(parent: JobRecord, call: string): Promise<string | undefined>;
 
-  oldestUnread(job: JobRecord, name: string): Promise<Message | undefined>;
-  /** Stores the step and marks the message as read, both or neither. False if the Job changed. */
-  markRead(job: JobRecord, step: JobDataEntry, message: Message): Promise<boolean>;
+  /** The oldest unread message with each name, oldest first. The first one has its value. */
+  oldestMessages(job: JobRecord, names: readonly string[]): Promise<readonly OldestMessage[]>;
+  /** Stores the entries and marks the message as read, all or none. False if the Job changed. */
+  markRead(
+    job: JobRecord,
+    entries: readonly JobDataEntry[],
+    message: Omit<Message, "value">,
+  ): Promise<boolean>;
 }
 
 /** The messages of Jobs, as their senders and the views need them. */

@@ -652,9 +652,9 @@ function hookEnqueues(make: MakeStore): void {
     const errors = [new Error("crashed")];
     const crashing: MakeStore = (now) => {
       const store = make(now);
-      const writeStep: typeof store.jobData.writeStep = (...entry) =>
-        errors.length > 0 ? Promise.reject(errors.pop()) : store.jobData.writeStep(...entry);
-      return intercept(store, { jobData: { writeStep } });
+      const tryWriteSteps: typeof store.jobData.tryWriteSteps = (writes) =>
+        errors.length > 0 ? Promise.reject(errors.pop()) : store.jobData.tryWriteSteps(writes);
+      return intercept(store, { jobData: { tryWriteSteps } });
     };
     const hook: Hook = ({ enqueue }, input) => enqueue({ work: "alert", input });
     expect((await failWith(hook, crashing)).inputs).toEqual([1]);

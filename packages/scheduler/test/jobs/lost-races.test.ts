@@ -153,9 +153,9 @@ it.skipIf(isBun).each(LIMITS.slice(0, 2))(
   async (_, limit) => {
     const store = memoryStore(Date.now);
     const calls: string[] = [];
-    const read: typeof store.jobData.read = async (...given) => {
+    const resume: typeof store.waits.resume = async (...given) => {
       if (calls.length > 0) await setTimeout(300);
-      return store.jobData.read(...given);
+      return store.waits.resume(...given);
     };
     async function a({ step, receive }: HandlerContext) {
       const screen = step("screen", () => "clear");
@@ -164,7 +164,7 @@ it.skipIf(isBun).each(LIMITS.slice(0, 2))(
       await receive("go", DAY);
     }
     const scheduler = createScheduler({
-      store: intercept(store, { jobData: { read } }),
+      store: intercept(store, { waits: { resume } }),
       work: { a },
       onEvent() {},
     });

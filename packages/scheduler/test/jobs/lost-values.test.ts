@@ -2,7 +2,6 @@ import { inspect } from "node:util";
 import { describe, expect, it } from "vitest";
 import { createScheduler, type HandlerContext } from "../../src/index.ts";
 import { createTestScheduler } from "../../src/testing.ts";
-import { intercept } from "../support/intercept.ts";
 import { memoryStore } from "../support/internal-stores.ts";
 import { schedulerOf } from "../support/one-handler.ts";
 
@@ -116,7 +115,6 @@ it("an entry that format 8 wrote reads as it did", async () => {
     value: JSON.stringify({ value, losses }),
     at: 0,
   } as const;
-  const jobData = { read: async () => [entry] };
   const seen: unknown[] = [];
   const a = async ({ step }: HandlerContext) => {
     const { at, vector, response, error } = Object(await step("a", () => {}));
@@ -124,11 +122,16 @@ it("an entry that format 8 wrote reads as it did", async () => {
     return response.ok;
   };
   const scheduler = createScheduler({
-    store: intercept(store, { jobData }),
+    store,
     work: { a },
     onEvent() {},
   });
   const { id } = await scheduler.enqueue({ work: "a" });
+  for (const before of await store.loadJobs([{ namespace: "default", id }])) {
+    await store.jobData.writeStep(before, entry);
+    // An earlier execution has raised the version.
+    await store.saveJobs([{ before, next: { ...before, version: before.version + 1 } }]);
+  }
   await scheduler.runDue();
   expect(seen).toEqual([value.at, [2], undefined]);
   expect((await scheduler.job(id))?.message).toContain("the Response at response");

@@ -244,7 +244,7 @@ it.each([
 it("a step that succeeds at once writes as much with these options as without", async () => {
   const writesWith = async (options: StepOptions) => {
     const store = memoryStore(() => 0);
-    const write = vi.spyOn(store.jobData, "writeStep");
+    const write = vi.spyOn(store.jobData, "tryWriteSteps");
     const work = { a: ({ step }: HandlerContext) => step("call", () => 1, options) };
     const scheduler = createScheduler({ store, work, onEvent() {} });
     await scheduler.enqueue({ work: "a" });

@@ -127,6 +127,13 @@ export const hasEnded = ({ stage }: Execution): boolean =>
 
 export const stateOf = ({ record }: Execution): WorkState => readJob(record);
 
+/**
+ * Whether the record proves that no earlier execution has stored a step or a log. A new Job has the
+ * version 1, and every claim raises it, also the reservation of a Job that starts without a write.
+ */
+export const isFirstClaim = ({ record }: Execution): boolean =>
+  record.version <= 2 && record.history === undefined;
+
 /** The snooze that the handler has asked for, unless a step has taken it. */
 export const snoozeOf = ({ snooze }: Execution): Unmet | undefined =>
   snooze?.status === "taken" ? undefined : snooze;

@@ -4,7 +4,8 @@ import { inNeutralContext } from "../../model/neutral-context.ts";
 import { describeRefusal, encodeOrRefuse } from "../../model/values.ts";
 import { escapeNonAscii, isEncodingError } from "../../stores/encoding-errors.ts";
 import { logOf, type StoredLine, type StoredLog } from "../../stores/job-data.ts";
-import type { Execution, Reporter } from "./execution.ts";
+import { entryWriterOf } from "./entry-writes.ts";
+import { type Execution, isFirstClaim, type Reporter } from "./execution.ts";
 import { warn } from "./warnings.ts";
 
 const FLUSH_MS = 250;
@@ -18,7 +19,7 @@ export function createReporter(execution: Execution, number: number): Reporter {
   const own: StoredLog = { lines: [], dropped: 0 };
   const unsaved = new Set<"progress" | "log">();
   const warnings = new Set<string>();
-  let earlier: StoredLog | undefined;
+  let earlier = isFirstClaim(execution) ? logOf([]) : undefined;
   let progress = "";
   let writing: Promise<void> = Promise.resolve();
   let timer: ReturnType<typeof setTimeout> | undefined;
@@ -37,7 +38,12 @@ export function createReporter(execution: Execution, number: number): Reporter {
     for (const kind of [...unsaved]) {
       unsaved.delete(kind);
       const save = (value: string): Promise<void> =>
-        data.writeReport(execution.record, { kind, name: "", value, at: store.now() });
+        entryWriterOf(execution).writeReport(execution.record, {
+          kind,
+          name: "",
+          value,
+          at: store.now(),
+        });
       try {
         const value = kind === "log" ? await wholeLog() : progress;
         await save(value).catch((error: unknown) => {

@@ -21,7 +21,7 @@ import { asPermanent } from "../execution/errors.ts";
 import { type Execution, signalOf } from "../execution/execution.ts";
 import { duringOutage } from "../execution/outage.ts";
 import { warn } from "../execution/warnings.ts";
-import { type Journal, saveEntry, type WriteEntry } from "./journal.ts";
+import type { Journal, Snapshot, WriteEntry } from "./journal.ts";
 
 /** A call of `children`, with its list of Jobs, in one execution of the handler. */
 export interface List {
@@ -103,10 +103,12 @@ export async function runAgain(list: List, created: Created): Promise<string | u
   for (const [i, first] of indexes?.entries() ?? []) jobs[first] = list.jobs[i] as EnqueuedJob;
   const all = isMissing ? await recordsOf(list, created.call, jobs) : [];
   const deleted = all.filter((_, index) => children[index] === undefined);
-  const entry = { kind: "outcome", name: created.call, value: JSON.stringify({ budget }) } as const;
+  const json = JSON.stringify({ budget });
   if (deleted.length > 0)
     execution.reporter?.logOnce(`${list.label}: created ${deleted.length} deleted Job(s) again`);
-  return withChildren(list, deleted, (write) => saveEntry(execution, entry, write));
+  return withChildren(list, deleted, (write) =>
+    list.journal.saveOutcome(created.call, json, write),
+  );
 }
 
 const PAGE = 100;
@@ -117,10 +119,10 @@ export async function loadChildren(
   { execution }: List,
   { call, count }: Created,
   maxBytes: number,
+  snapshot?: Snapshot,
 ): Promise<{ readonly children: readonly (ChildSummary | undefined)[]; readonly bytes: number }> {
-  const { rows, bytes } = await duringOutage(execution, () =>
-    execution.runtime.store.waits.children(execution.record, call, maxBytes),
-  );
+  const read = () => execution.runtime.store.waits.children(execution.record, call, maxBytes);
+  const { rows, bytes } = snapshot?.children.get(call) ?? (await duringOutage(execution, read));
   const children = new Array<ChildSummary | undefined>(count).fill(undefined);
   for (const row of rows) children[row.index] = row;
   return { children, bytes };

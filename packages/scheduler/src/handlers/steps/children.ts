@@ -20,7 +20,7 @@ import { asPermanent, fatal } from "../execution/errors.ts";
 import { type Execution, stateOf, type Unmet } from "../execution/execution.ts";
 import { duringOutage } from "../execution/outage.ts";
 import { create, type List, loadChildren, runAgain } from "./child-jobs.ts";
-import { dueTime, type Journal, type OperationJournal, saveEntry } from "./journal.ts";
+import { dueTime, type Journal, type OperationJournal } from "./journal.ts";
 import type { Condition, Met, Operation, Poll, Replayed } from "./operation.ts";
 import { checkName, perPoll, RANK } from "./operation.ts";
 
@@ -52,7 +52,7 @@ export interface ChildWaits {
   readonly execution: Execution;
   /** The ids of the `children` calls whose Jobs have not ended. */
   readonly open: Set<string>;
-  progress(poll: Poll): Promise<ReadonlyMap<string, ChildrenFacts>>;
+  progress(poll: Poll, call: string): Promise<ChildrenFacts | undefined>;
 }
 
 export function childWaitsOf(execution: Execution): ChildWaits {
@@ -61,7 +61,10 @@ export function childWaitsOf(execution: Execution): ChildWaits {
     duringOutage(execution, () =>
       execution.runtime.store.waits.progress(execution.record, [...open]),
     );
-  return { execution, open, progress: perPoll(read) };
+  const current = perPoll(read);
+  const progress: ChildWaits["progress"] = async (poll, call) =>
+    poll.snapshot?.progress.get(call) ?? (await current(poll)).get(call);
+  return { execution, open, progress };
 }
 
 const optionsShape = /* @__PURE__ */ mapOf(
@@ -123,15 +126,13 @@ function indexesOf(list: Omit<List, "indexes">): List["indexes"] {
 }
 
 async function open(given: Given): Promise<Replayed | Condition> {
-  const { execution, journal, stored, budget } = given;
-  const { store } = execution.runtime;
+  const { journal, stored, budget } = given;
   const entry = journal.get(stored);
   if (entry === undefined) return conditionOf(given, () => create(given));
   const created = entry.value as Created;
   const position = entry.position;
   if (created.count === 0) return { position, read: () => [] };
-  const read = () => store.waits.outcome(execution.record, created.call);
-  const json = await duringOutage(execution, read);
+  const json = await journal.outcome(created.call);
   const decided: Decided = json === undefined ? created : JSON.parse(json);
   const isFinal = decided.position && journal.isFinal(decided.position.order);
   if (decided.all === undefined && decided.budget !== budget && !isFinal) {
@@ -172,10 +173,10 @@ async function conditionOf(
       const { call, count } = created();
       // Skip the read right after creating the children: if they have ended already, the store has
       // recorded a request to check the parent, which wakes it.
-      const facts = isNew || met ? undefined : (await childWaits.progress(poll)).get(call);
+      const facts = isNew || met ? undefined : await childWaits.progress(poll, call);
       isNew = false;
       if (count === 0 || (facts && decideChildren(facts, onFailure) !== "wait")) {
-        met = await readOutcomes(given, created(), poll.now);
+        met = await readOutcomes(given, created(), poll);
       }
       if (met) childWaits.open.delete(call);
       return met ?? { until: NO_TIMEOUT, wait: { kind: "children", name, call, count, onFailure } };
@@ -198,9 +199,9 @@ async function retryOf(journal: Journal, stored: string, now: Instant, reason: s
 async function readOutcomes(
   given: Given,
   created: Created,
-  now: Instant,
+  { now, snapshot }: Poll,
 ): Promise<Met | undefined> {
-  const { execution, journal, stored, budget, onFailure } = given;
+  const { journal, stored, budget, onFailure } = given;
   if (created.count === 0) {
     const { items = "" } = journal.get(stored) ?? {};
     const run: Met["run"] = async ({ end }) => {
@@ -209,7 +210,7 @@ async function readOutcomes(
     };
     return { at: now, rank: RANK.first, run };
   }
-  const { children, bytes } = await loadChildren(given, created, MAX_RESULT_BYTES);
+  const { children, bytes } = await loadChildren(given, created, MAX_RESULT_BYTES, snapshot);
   const current = new Map(given.indexes?.map((first, index) => [first, index]));
   const all = children.map((child, index): StoredChild => {
     if (child !== undefined) return outcomeOf(child, bytes);
@@ -227,11 +228,7 @@ async function readOutcomes(
   const found = isFailure ? { failed: { ...(all[index] as StoredChild), index } } : { all };
   const run: Met["run"] = async ({ end }) => {
     const decided: Decided = { budget, ...found, position: end() };
-    await saveEntry(execution, {
-      kind: "outcome",
-      name: created.call,
-      value: JSON.stringify(decided),
-    });
+    await journal.saveOutcome(created.call, JSON.stringify(decided));
     return resultOf(given, decided);
   };
   return { at: isFailure ? (ends[index] as Instant) : Math.max(...ends), rank: RANK.last, run };

@@ -1,5 +1,5 @@
 // The journal holds the stored outcomes of a Job's operations, as entries of the kind `step` that
-// one statement reads.
+// one statement reads, with the outcomes of its `children` calls and what the Job was waiting for.
 
 import { type Instant, quote } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
@@ -19,8 +19,10 @@ import type { JobRecord } from "../../model/records.ts";
 import { storedName } from "../../model/stored-names.ts";
 import { rethrowUnstorable } from "../../stores/encoding-errors.ts";
 import type { JobDataEntry } from "../../stores/job-data.ts";
+import type { AwaitedFacts } from "../../stores/waits.ts";
+import { entryWriterOf } from "../execution/entry-writes.ts";
 import { fatal, leaseLost } from "../execution/errors.ts";
-import { type Execution, stateOf } from "../execution/execution.ts";
+import { type Execution, isFirstClaim, stateOf } from "../execution/execution.ts";
 import { duringOutage } from "../execution/outage.ts";
 
 const MAX_STEPS = 1_000;
@@ -34,6 +36,11 @@ const TOO_LARGE =
  */
 export type WriteEntry = (job: JobRecord, entry: JobDataEntry) => Promise<boolean>;
 
+/** What the Job was waiting for, as it was at the time `at` or later. */
+export interface Snapshot extends AwaitedFacts {
+  readonly at: Instant;
+}
+
 export interface Journal {
   /**
    * The entry from an earlier execution, or one without a position that `save` has stored since.
@@ -45,6 +52,14 @@ export interface Journal {
   admitResult(json: string): string;
   /** Stores an entry under `name`. `json` is an encoded `Outcome`, to which `fields` are added. */
   save(name: string, json: string, fields?: Partial<Entry>, write?: WriteEntry): Promise<void>;
+  /** The JSON of the stored outcome of the `children` call with this id. */
+  outcome(call: string): Promise<string | undefined>;
+  saveOutcome(call: string, json: string, write?: WriteEntry): Promise<void>;
+  /**
+   * Returns, once, the snapshot that was read with the journal. Undefined if the Job was not
+   * waiting for a message or children, or if this execution has stored something since.
+   */
+  takeSnapshot(): Snapshot | undefined;
   /** The highest sequence number among the outcomes that earlier executions have stored. */
   readonly lastOrder: number;
   /** The operations that earlier executions have stored. */
@@ -66,7 +81,8 @@ export interface OperationJournal extends Journal {
 
 export async function loadJournal(execution: Execution): Promise<Journal> {
   const { store } = execution.runtime;
-  const stored = await duringOutage(execution, () => store.jobData.read(execution.record, "step"));
+  const { steps, outcomes, ...read } = await readStored(execution);
+  let { snapshot } = read;
   const entries = new Map<string, Entry>();
   const operations = new Set<string>();
   const earlier: StoredOperation[] = [];
@@ -78,7 +94,7 @@ export async function loadJournal(execution: Execution): Promise<Journal> {
   };
   let lastOrder = 0;
   let bytes = 0;
-  for (const { name, value, at } of stored) {
+  for (const { name, value, at } of steps) {
     const entry: Partial<Entry> = JSON.parse(value);
     const isOutcome = !BOOKKEEPING.test(name) && !name.endsWith(" (children)");
     // An entry from an earlier release has no position. An outcome gets the next number, and other
@@ -109,7 +125,23 @@ export async function loadJournal(execution: Execution): Promise<Journal> {
       bytes = total;
       return json;
     },
+    async outcome(call) {
+      const json = outcomes.get(call);
+      if (json !== null) return json;
+      return duringOutage(execution, () => store.waits.outcome(execution.record, call));
+    },
+    saveOutcome(call, value, write = undefined) {
+      snapshot = undefined;
+      outcomes.set(call, null);
+      return saveEntry(execution, { kind: "outcome", name: call, value }, write);
+    },
+    takeSnapshot() {
+      const taken = snapshot;
+      snapshot = undefined;
+      return taken;
+    },
     async save(name, json, fields = {}, write = undefined) {
+      snapshot = undefined;
       const entry = { ...JSON.parse(json), ...fields };
       await saveEntry(execution, { kind: "step", name, value: JSON.stringify(entry) }, write);
       if (fields.origin) noteSuccess(name, entry, fields.origin);
@@ -120,6 +152,23 @@ export async function loadJournal(execution: Execution): Promise<Journal> {
         entries.set(name, { ...entry, at: store.now(), position: { order: 0 } });
     },
   };
+}
+
+/** `outcomes` has null for an outcome that must be read from the store when it is needed. */
+async function readStored(execution: Execution) {
+  const steps: JobDataEntry[] = [];
+  const outcomes = new Map<string, string | null>();
+  if (isFirstClaim(execution)) return { steps, outcomes, snapshot: undefined };
+  const { store } = execution.runtime;
+  const waits = stateOf(execution).job.snooze?.waits ?? [];
+  const at = store.now();
+  const read = () => store.waits.resume(execution.record, waits);
+  const { journal, awaited } = await duringOutage(execution, read);
+  for (const row of journal) {
+    if (row.kind === "step") steps.push(row);
+    else outcomes.set(row.name, row.value);
+  }
+  return { steps, outcomes, snapshot: waits.length > 0 ? { ...awaited, at } : undefined };
 }
 
 export function operationJournalOf(
@@ -149,7 +198,7 @@ export interface DueTime {
   readonly since: Instant;
   readonly isNew: boolean;
   /** Stores the due time, unless it is stored already. */
-  persist(): Promise<void>;
+  persist(write?: WriteEntry): Promise<void>;
 }
 
 /** A due time that an attempt up to `staleRestartCount` has stored is replaced. */
@@ -167,8 +216,8 @@ export function dueTime(
   };
   const entry = current();
   const at = entry ? Date.parse(entry.value as string) : first();
-  const persist = async (): Promise<void> => {
-    if (!current()) await journal.save(name, JSON.stringify({ value: new Date(at) }));
+  const persist = async (write?: WriteEntry): Promise<void> => {
+    if (!current()) await journal.save(name, JSON.stringify({ value: new Date(at) }), {}, write);
   };
   return { at, since: entry?.at ?? now, isNew: entry === undefined, persist };
 }
@@ -180,7 +229,7 @@ export function dueTime(
 export async function saveEntry(
   execution: Execution,
   given: Omit<JobDataEntry, "at"> & { readonly at?: Instant },
-  write: WriteEntry = (...entry) => execution.runtime.store.jobData.writeStep(...entry),
+  write: WriteEntry = entryWriterOf(execution).writeStep,
 ): Promise<void> {
   const { store } = execution.runtime;
   const entry = { at: store.now(), ...given };

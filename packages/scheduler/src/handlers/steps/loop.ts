@@ -263,7 +263,9 @@ async function startEarliest(state: StepsState): Promise<void> {
     lastPoll.count === waiting.length &&
     realTimers.now() - lastPoll.at < POLL_MS;
   if (isFresh && !waiting.some(isDue)) return;
-  const poll = { now: await currentTime(execution).catch(() => execution.runtime.store.now()) };
+  const now = await currentTime(execution).catch(() => execution.runtime.store.now());
+  const snapshot = state.outcomes.journal?.takeSnapshot();
+  const poll = { now, snapshot };
   const met: (Met & { readonly item: PendingOperation })[] = [];
   for (const item of waiting) {
     const found = await item.condition?.check(poll).catch((error) => throwFrom(state, item, error));
@@ -290,6 +292,8 @@ async function startEarliest(state: StepsState): Promise<void> {
     .filter(({ at, item }) => Math.min(at, poll.now) <= horizon && useOf(item.node) !== "dropped")
     .filter(({ item, at }) => started.length === 0 || !hasRival(item, at))
     .sort((a, b) => a.at - b.at || a.rank - b.rank);
+  // A snapshot proves only which condition came first up to its own time. Otherwise, read again.
+  if (snapshot && (first?.at ?? Infinity) > snapshot.at) return startEarliest(state);
   loop.lastPoll = { changes, count: waiting.length, at: realTimers.now() };
   // A replay that is not watched cannot tell whose function has lost, so it is suspended first.
   const mayBeLoser = mayLackBranch(state) && state.outcomes.storedOrder > 0;

@@ -6,7 +6,7 @@ import { PermanentError } from "../../errors/errors.ts";
 import type { Position } from "../../model/journal-entries.ts";
 import { keyName, satisfying } from "../../validation/input.ts";
 import type { Unmet } from "../execution/execution.ts";
-import type { OperationJournal } from "./journal.ts";
+import type { OperationJournal, Snapshot } from "./journal.ts";
 
 export interface Operation {
   readonly kind: "step" | "children" | "message";
@@ -84,6 +84,8 @@ export const DROPPED: Instant = 0;
 
 export interface Poll {
   readonly now: Instant;
+  /** Set in the first poll of a resumption. A condition reads only what the snapshot lacks. */
+  readonly snapshot?: Snapshot | undefined;
 }
 
 export interface Met extends Ready {

@@ -6,7 +6,9 @@ import { isTimeout, operationName } from "../../model/journal-entries.ts";
 import { storedName } from "../../model/stored-names.ts";
 import { parseStoredValue } from "../../model/values.ts";
 import { NO_TIMEOUT } from "../../model/waits.ts";
-import { deadlineNameOf, type Message } from "../../stores/waits.ts";
+import { rethrowUnstorable } from "../../stores/encoding-errors.ts";
+import type { JobDataEntry } from "../../stores/job-data.ts";
+import { deadlineNameOf, messagesByName, type OldestMessage } from "../../stores/waits.ts";
 import { duration, durationMs } from "../../validation/durations.ts";
 import { anyValue, check } from "../../validation/input.ts";
 import { messageParser, type ParseMessage } from "../execution/contracts.ts";
@@ -30,12 +32,8 @@ const optionsShape = /* @__PURE__ */ mapOf({ timeoutSeconds: duration }, { key: 
 /** What the calls of `receive` in one execution of a handler share. */
 export interface Receiver {
   readonly execution: Execution;
-  /** The oldest unread message of each name. */
-  oldest(poll: Poll): Promise<ReadonlyMap<string, { sentAt: Instant; rank: number }>>;
-  /**
-   * Makes the store request a check of this Job when it begins to wait, so no message is missed.
-   */
-  watch(): Promise<void>;
+  /** The oldest unread message with this name, which must be among those of `ends`. */
+  oldest(poll: Poll, name: string): Promise<OldestMessage | undefined>;
   /**
    * When each open `receive` stops waiting, by message name and then by the operation's stored
    * name.
@@ -44,22 +42,17 @@ export interface Receiver {
 }
 
 export function receiverOf(execution: Execution): Receiver {
-  const { store } = execution.runtime;
-  let isWatched = false;
-  return {
-    execution,
-    oldest: perPoll(async () => {
-      const all = await duringOutage(execution, () => store.mailbox.unread(execution.record));
-      const ranked = all.map(({ name, sentAt }, rank) => [name, { sentAt, rank }] as const);
-      return new Map(ranked.reverse());
-    }),
-    async watch() {
-      if (isWatched) return;
-      await duringOutage(execution, () => store.waits.watch(execution.record));
-      isWatched = true;
-    },
-    ends: new Map(),
-  };
+  const ends: Receiver["ends"] = new Map();
+  const current = perPoll(() => readOldest(execution, [...ends.keys()]));
+  const oldest: Receiver["oldest"] = async (poll, name) =>
+    (poll.snapshot?.messages.has(name) ? poll.snapshot.messages : await current(poll)).get(name);
+  return { execution, oldest, ends };
+}
+
+async function readOldest(execution: Execution, names: readonly string[]) {
+  const read = () => execution.runtime.store.waits.oldestMessages(execution.record, names);
+  const refuse = rethrowUnstorable("the name of a message");
+  return messagesByName(names, await duringOutage(execution, read).catch(refuse));
 }
 
 /** An operation whose condition is a message or its timeout, whichever came first. */
@@ -122,37 +115,36 @@ function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Co
   let lastEnd: Instant | undefined;
 
   /**
-   * Stores until when the Job waits for this message name, so that `send` can tell if one is late.
+   * Says until when the Job waits for this message name, so that `send` can tell if one is late.
    */
-  const publishDeadline = (): Promise<void> => {
+  const deadline = (): JobDataEntry => {
     const at = ends.size === 0 ? NO_TIMEOUT : Math.max(...ends.values());
-    return saveEntry(execution, { kind: "outcome", name: deadlineNameOf(name), value: "{}", at });
+    return { kind: "outcome", name: deadlineNameOf(name), value: "{}", at };
   };
   const timeOut = async ({ end }: OperationControl): Promise<undefined> => {
     await journal.save(stored, "{}", { position: end() });
     ends.delete(stored);
     return undefined;
   };
-  const readOldest = (): Promise<Message | undefined> =>
-    duringOutage(execution, () => waits.oldestUnread(execution.record, name));
-  const read = async ({ end }: OperationControl): Promise<unknown> => {
+  /** Undefined if the message is gone, because another worker has taken the Job over. */
+  const jsonOf = async (message: OldestMessage): Promise<string | undefined> =>
+    message.value ?? (await readOldest(execution, [name])).get(name)?.value;
+  const read = async (message: OldestMessage, { end }: OperationControl): Promise<unknown> => {
     const position = end();
-    const message = await readOldest();
-    // If the message is gone, another worker has taken the Job over, so make the write fail.
-    await journal.save(stored, message?.value ?? "{}", { position }, (job, step) =>
-      message ? waits.markRead(job, step, message) : Promise.resolve(false),
-    );
+    const json = await jsonOf(message);
     for (const [other, at] of ends) if (other === stored || at === DROPPED) ends.delete(other);
-    await publishDeadline();
-    const value = parseStoredValue((message as Message).value);
+    await journal.save(stored, json ?? "{}", { position }, async (job, step) =>
+      json === undefined ? false : waits.markRead(job, [step, deadline()], message),
+    );
+    const value = parseStoredValue(json as string);
     return parse ? parse(value) : value;
   };
   /** The oldest unread message. Throws if the schema refuses it, which leaves it unread. */
   const checkedOldest = async (poll: Poll) => {
-    const found = (await receiver.oldest(poll)).get(name);
-    const message = found && parse && (await readOldest());
-    if (message) await parse(parseStoredValue(message.value));
-    return found;
+    const message = await receiver.oldest(poll, name);
+    const json = message && parse && (await jsonOf(message));
+    if (json) await parse(parseStoredValue(json));
+    return message;
   };
   return {
     since,
@@ -162,7 +154,8 @@ function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Co
       // A message that is already there when the operation begins is in time, whatever its
       // timestamp.
       if (message && (message.sentAt < until || !hasWaited)) {
-        return { at: Math.min(message.sentAt, until), rank: message.rank, run: read };
+        const run = (control: OperationControl) => read(message, control);
+        return { at: Math.min(message.sentAt, until), rank: message.rank, run };
       }
       if (until > poll.now) return { until, wait: { kind: "message", name, until } };
       return { at: until, rank: hasWaited ? RANK.first : RANK.last, run: timeOut };
@@ -170,13 +163,12 @@ function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Co
     async persist(endsAt, isKnown) {
       // A timeout of 0 never waits.
       if (endsAt === lastEnd || (due.isNew && until <= since)) return;
-      const hasChanged = !hasWaited || !isKnown;
       lastEnd = endsAt;
       ends.set(stored, endsAt);
-      if (!hasWaited) await receiver.watch();
-      await due.persist();
+      // The store checks a watched Job when it begins to wait, so no message is missed.
+      if (!hasWaited) await due.persist((job, entry) => waits.watch(job, [entry, deadline()]));
+      else if (!isKnown) await saveEntry(execution, deadline());
       hasWaited = true;
-      if (hasChanged) await publishDeadline();
     },
   };
 }

@@ -77,7 +77,9 @@ export function stepOperation(
       const due = dueTime(journal, stored, now, () => requestedStart(name, options, now));
       // Only a step without a delay runs at once. An overdue one is still checked, so it can lose a
       // race.
-      return due.isNew && isImmediate ? { run } : { ...whenDue(due, run), persist: due.persist };
+      return due.isNew && isImmediate
+        ? { run }
+        : { ...whenDue(due, run), persist: () => due.persist() };
     },
   };
 }

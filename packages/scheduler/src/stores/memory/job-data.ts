@@ -40,6 +40,9 @@ export function memoryJobData(tables: Tables, saveJobs: InternalStore["saveJobs"
       ),
     writeStep: async (job, entry) => writeEntry(tables, job, entry),
     writeReport: async (job, entry) => void writeEntry(tables, job, entry, true),
+    tryWriteSteps: async (writes) => writes.map(({ job, entry }) => writeEntry(tables, job, entry)),
+    tryWriteReports: async (writes) =>
+      writes.map(({ job, entry }) => writeEntry(tables, job, entry, true)),
     saveWithin: async (_, change) => (await saveJobs([change])).length > 0,
     unfinished: async (keys) =>
       keys.filter((key) => /^(pending|running)$/.test(jobs.get(keyText(key))?.status ?? "")),

@@ -12,10 +12,14 @@ import {
 } from "../needed-outcomes.ts";
 import type { InternalStore } from "../store.ts";
 import {
+  awaitedNamesOf,
   deadlineNameOf,
   entryNameOf,
+  type JournalRow,
   MAX_UNREAD,
   type Mailbox,
+  messagesByName,
+  type OldestMessage,
   unreadMessageOf,
   type WaitStore,
 } from "../waits.ts";
@@ -58,6 +62,17 @@ export function memoryWaits(
       endedAt: row.endedAt === undefined ? undefined : row.endedAt + (fractions.get(row.id) ?? 0),
     }));
   };
+  const oldestOf = (job: JobKey, names: readonly string[]): readonly OldestMessage[] => {
+    const left = new Set(names);
+    return [...(data.get(keyText(job))?.values() ?? [])]
+      .filter(({ kind }) => kind === "message")
+      .map((entry, rank) => ({ ...unreadMessageOf(entry), rank, value: entry.value }))
+      .filter(({ name, value }) => value !== "" && left.delete(name));
+  };
+  const progressOf = (parent: JobKey, calls: readonly string[]) =>
+    new Map(calls.map((call) => [call, jobs.progressOf(parent, call)]));
+  const writeAll = (job: JobRecord, entries: readonly JobDataEntry[]): boolean =>
+    entries.every((entry) => writeEntry(tables, job, entry));
   const mailbox: Mailbox = {
     async send(key, message) {
       const [job, name] = [jobs.get(keyText(key)), entryNameOf(message)];
@@ -97,7 +112,21 @@ export function memoryWaits(
   };
   const waits: WaitStore = {
     held: async (keys) => keys.filter((key) => isHeld(tables, key)),
-    watch: async (job) => void watched.add(keyText(job)),
+    async resume(job, awaited) {
+      const journal = [...(data.get(keyText(job))?.values() ?? [])].filter(
+        ({ kind }) => kind === "step" || kind === "outcome",
+      ) as JournalRow[];
+      const names = awaitedNamesOf(awaited);
+      const calls = awaited.flatMap((wait) => (wait.kind === "children" ? wait.call : []));
+      const messages = messagesByName(names, oldestOf(job, names));
+      const progress = progressOf(job, calls);
+      return { journal, awaited: { messages, progress, children: new Map() } };
+    },
+    async watch(job, entries) {
+      if (!writeAll(job, entries)) return false;
+      watched.add(keyText(job));
+      return true;
+    },
     async addChildren(parent, step, children) {
       if (entryOf(parent, step.kind, step.name)?.value === step.value) return true;
       const taken = firstTaken(jobs, children);
@@ -108,8 +137,7 @@ export function memoryWaits(
       notify();
       return true;
     },
-    progress: async (parent, calls) =>
-      new Map(calls.map((call) => [call, jobs.progressOf(parent, call)])),
+    progress: async (parent, calls) => progressOf(parent, calls),
     async children(parent, call, maxBytes) {
       const deleted = deletedOf(parent, deletedChildrenOf(call)).map(rowOfDeleted);
       const all = [...childrenOf(parent, (own) => own === call), ...deleted];
@@ -125,19 +153,12 @@ export function memoryWaits(
         .filter((child) => !hasEnded(child))
         .slice(0, limit),
     outcome: async (parent, call) => entryOf(parent, "outcome", call)?.value,
-    async oldestUnread(job, name) {
-      const prefix = entryNameOf({ name, key: "" });
-      const entry = unreadOf(job).find((one) => one.name.startsWith(prefix));
-      return entry && { name, key: entry.name.slice(prefix.length), value: entry.value };
-    },
-    markRead: async (job, step, message) =>
-      writeEntry(tables, job, step) &&
-      writeEntry(tables, job, {
-        kind: "message",
-        name: entryNameOf(message),
-        value: "",
-        at: step.at,
-      }),
+    oldestMessages: async (job, names) => oldestOf(job, names),
+    markRead: async (job, entries, message) =>
+      writeAll(job, [
+        ...entries,
+        { kind: "message", name: entryNameOf(message), value: "", at: now() },
+      ]),
   };
   return { waits, mailbox };
 }

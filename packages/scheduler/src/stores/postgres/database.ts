@@ -109,7 +109,7 @@ export function postgresDatabase(
     now: clock.now,
     writers: 2,
     exec,
-    execAll: (statements) => sessions.withSession(({ execAll }) => execAll(statements)),
+    execAll: (...given) => sessions.withSession(({ execAll }) => execAll(...given)),
     urgent: heartbeats(pool, schema, listenerOf(listen), sessions),
     transact: transactions(sessions, warn),
     awaitStandby: () => sessions.withSession((session) => awaitStandby(session, prefix)),

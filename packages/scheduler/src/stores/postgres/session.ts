@@ -139,9 +139,16 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     }
     throw error;
   };
-  const execAll: ExecAll = async (statements) => {
-    const results = await send(begin, statements, [COMMIT]).catch(rollBack);
-    return statements.map((_, i) => (results[i] as Result).rows);
+  const execAll: ExecAll = async (statements, check) => {
+    try {
+      const results = await send(begin, statements, check ? [] : [COMMIT]);
+      const rows = statements.map((_, i) => (results[i] as Result).rows);
+      check?.(rows);
+      if (check) await send([], [COMMIT]);
+      return rows;
+    } catch (error) {
+      return rollBack(error);
+    }
   };
   const exec: Exec = async (...statement) => (await execAll([statement]))[0] ?? [];
   const execBare: Exec = async (...statement) => {

@@ -1,9 +1,14 @@
 import type { JobReason } from "@mesh/jobs";
 import type { JobKey } from "../../model/records.ts";
-import { type ChildSummary, childErrorOf, hasFailed, summarizeChild } from "../child-summaries.ts";
-import type { Row } from "../database.ts";
+import {
+  type ChildSummaries,
+  type ChildSummary,
+  childErrorOf,
+  hasFailed,
+  summarizeChild,
+} from "../child-summaries.ts";
+import type { Row, Statement } from "../database.ts";
 import { deletedChildrenOf, rowOfDeleted } from "../needed-outcomes.ts";
-import type { WaitStore } from "../waits.ts";
 import { INDEX_ORDER } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { JOB_KEY, keyRows } from "./job-rows.ts";
@@ -18,7 +23,7 @@ const ERRORS_PER_PAGE = 250;
  * Reads a summary of each child Job that one call of a parent has created. The `run` and `history`
  * columns can be large, so SQL extracts only the fields that are needed.
  */
-export function sqlChildSummaries(database: SqlDatabase): WaitStore["children"] {
+export function sqlChildSummaries(database: SqlDatabase) {
   const { exec } = database;
   const sql = summaryStatements(database);
   const withErrors = async ({ namespace }: JobKey, children: readonly ChildSummary[]) => {
@@ -29,23 +34,27 @@ export function sqlChildSummaries(database: SqlDatabase): WaitStore["children"] 
       return row === undefined ? [] : withError(child, row);
     });
   };
-  return async (parent, call, maxBytes) => {
-    const found = await exec(sql.summaries, [
-      parent.namespace,
-      parent.id,
-      call,
-      maxBytes,
-      deletedChildrenOf(call),
-    ]);
-    const all = found.map(summaryOf);
+  const statementOf = ({ namespace, id }: JobKey, call: string, maxBytes: number): Statement => [
+    sql.summaries,
+    [namespace, id, call, maxBytes, deletedChildrenOf(call)],
+  ];
+  const read = async (parent: JobKey, call: string, maxBytes: number): Promise<ChildSummaries> => {
+    const { rows: all, bytes } = summariesOf(await exec(...statementOf(parent, call, maxBytes)));
     const failed = all.filter(hasFailed);
     const rows = all.filter((child) => !hasFailed(child));
     for (let from = 0; from < failed.length; from += ERRORS_PER_PAGE) {
       rows.push(...(await withErrors(parent, failed.slice(from, from + ERRORS_PER_PAGE))));
     }
-    return { rows, bytes: Number(found[0]?.bytes ?? 0) };
+    return { rows, bytes };
   };
+  return { read, statementOf };
 }
+
+/** Decodes the rows of `statementOf`, which lack the errors of failed children. */
+export const summariesOf = (found: readonly Row[]): ChildSummaries => ({
+  rows: found.map(summaryOf),
+  bytes: Number(found[0]?.bytes ?? 0),
+});
 
 function summaryOf(row: Row): ChildSummary {
   if (row.status === "deleted") {

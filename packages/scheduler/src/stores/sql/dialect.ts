@@ -5,7 +5,7 @@ import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord, KeptJobs } from "../../model/records.ts";
 import type { Columns, Database, Dialect, Exec, Row, Statement } from "../database.ts";
 import type { Exchange } from "../exchange.ts";
-import type { JobDataStore, NewEdge } from "../job-data.ts";
+import type { NewEdge } from "../job-data.ts";
 import type { JobScan } from "../listing.ts";
 import type { InsertOptions, InternalStore } from "../store.ts";
 
@@ -32,6 +32,11 @@ export interface SqlDialect extends Dialect {
    * within one statement.
    */
   readonly address: string;
+  /**
+   * An SQL expression: a number that differs for each write of the `job_data` row `d`, and does not
+   * need its value. Absent if the database keeps no version of a row.
+   */
+  readonly entryStamp?: string;
   /** A `collate` clause that makes a string compare by bytes, whatever the default collation. */
   readonly bytewise: string;
   /**
@@ -170,8 +175,6 @@ export interface CensusSql {
 
 /** The operations that each database implements itself. */
 export interface JobDriver {
-  /** Wraps the methods for steps, progress and logs in behaviour that only this database needs. */
-  readonly adaptJobData?: ((data: JobDataStore) => JobDataStore) | undefined;
   readonly exchange: Exchange;
   readonly wakeGroups: InternalStore["wakeGroups"];
   readonly peers?: InternalStore["peers"];

@@ -1,6 +1,5 @@
-import type { JobRecord } from "../../model/records.ts";
 import type { Columns } from "../database.ts";
-import { type JobDataEntry, LARGE_ENTRY_BYTES } from "../job-data.ts";
+import { LARGE_ENTRY_BYTES } from "../job-data.ts";
 import { parentMayRunSql } from "../needed-outcomes.ts";
 import { INDEX_ORDER } from "./builder.ts";
 import type { SqlDialect } from "./dialect.ts";
@@ -17,18 +16,6 @@ export const PARENT_ENTRY: Columns = [
   ["name", "name", "text"],
   ["value", "value", "text"],
   ["at", "at", "bigint"],
-];
-
-/** The parameters of `writeStep` and `writeReport`. */
-export const entryValues = (job: JobRecord, { kind, name, value, at }: JobDataEntry): unknown[] => [
-  job.namespace,
-  job.id,
-  job.createdAt,
-  job.version,
-  kind,
-  name,
-  value,
-  at,
 ];
 
 /**
@@ -51,20 +38,9 @@ export const HAS_ENDED = "is_awaited and status in ('succeeded', 'cancelled')";
 
 /** The statements on `job_data` and `dependencies`; `i` is the batch of rows in $1. */
 export function jobDataStatements(dialect: SqlDialect) {
-  const { table, rows, seq, rowLock, isUnlocked, indexedBy, forEachRow } = dialect;
+  const { table, rows, seq, isUnlocked, indexedBy, forEachRow } = dialect;
   const { asId, among, jsonValues } = dialect;
   const [jobs, data, edges] = [table("jobs"), table("job_data"), table("dependencies")];
-  /**
-   * Builds the upsert of a `job_data` entry, which applies only if the Job meets `guard`. $1 to $4
-   * are the Job's namespace, id, creation time and version; $5 to $8 are the entry.
-   */
-  const write = (guard: string): string => `insert into ${data} (
-      namespace, id, created_at, kind, name, value, at)
-    select namespace, id, created_at, $5, $6, $7, $8 from ${jobs}
-    where namespace = $1 and id = $2 and created_at + 0 = $3 and ${guard}
-    on conflict (namespace, id, created_at, kind, name)
-    do update set value = excluded.value, at = excluded.at
-    returning id`;
   return {
     /** Reads a Job's entries of the kind $4, or of all kinds if $4 is '', except internal ones. */
     read: `select kind, name, value, at from ${data}
@@ -93,10 +69,6 @@ export function jobDataStatements(dialect: SqlDialect) {
         and id ${among(`select value from ${jsonValues("$2")}`)}
         and kind = 'progress'
       ${INDEX_ORDER}`,
-
-    writeStep: write(`version = $4 ${rowLock("for share")}`),
-
-    writeReport: write("(version = $4 or version = $4 + 1 and status = 'succeeded')"),
 
     unfinished: `select j.namespace, j.id
       from ${rows(JOB_KEY)} i

@@ -3,10 +3,11 @@ import type { Edge, JobDataEntry, JobDataStore } from "../job-data.ts";
 import { HAS_NOTICES, mayAddNotice, notificationsOf } from "../notifications.ts";
 import { select } from "./builder.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
-import { entryValues } from "./job-data-statements.ts";
 import { keyRows } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 import { removeWithin, writeAndWake } from "./jobs.ts";
+import { withDecodedName } from "./journal/reads.ts";
+import { entryWriteMethods } from "./journal/writes.ts";
 
 type ProgressRow = JobKey & Pick<JobRecord, "createdAt"> & Pick<JobDataEntry, "value">;
 
@@ -19,8 +20,10 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
     select<T>(exec, text, [keyRows(keys)]);
   const hasEdges = async () => (await exec(sql.anyEdge, []))[0]?.namespace !== null;
   return {
-    read: ({ namespace, id, createdAt }, kind) =>
-      select<JobDataEntry>(exec, sql.read, [namespace, id, createdAt, kind ?? ""]),
+    async read({ namespace, id, createdAt }, kind) {
+      const values = [namespace, id, createdAt, kind ?? ""];
+      return (await select<JobDataEntry>(exec, sql.read, values)).map(withDecodedName);
+    },
     async progress(jobs) {
       if (jobs.length === 0) return new Map();
       const valuesOf = (field: keyof JobKey): string =>
@@ -35,9 +38,7 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
     },
     values: (keys) => byKeys(sql.values, keys),
     failedChildren: (keys) => byKeys(sql.failedChildren, keys),
-    writeStep: async (job, entry) =>
-      (await exec(sql.writeStep, entryValues(job, entry))).length > 0,
-    writeReport: async (job, entry) => void (await exec(sql.writeReport, entryValues(job, entry))),
+    ...entryWriteMethods(database),
     async saveWithin(transaction, change) {
       const own = database.within(transaction);
       await driver.checkOpen(transaction);

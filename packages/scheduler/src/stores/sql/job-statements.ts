@@ -42,7 +42,7 @@ export function jobStatements(dialect: SqlDialect) {
   const nextHandler = (condition: string): string => `(select min(j.work) from ${jobs} j
     where j.work > w.work ${condition} and j.due_at is not null and j.worker is null)`;
   const { seq, batch, order, hasKeyIndex } = dialect.insertion;
-  const insert = `insert into ${jobs} (
+  const insertIf = (condition: string): string => `insert into ${jobs} (
       namespace, id, version, work, status, spec, run, history, schedule_uid,
       created_at, due_at, wake_at, worker, claimed_at, ended_at, lease_expires_at, remote_state,
       lane, group_key, priority, unique_key, debounce_key, parent_id, parent_call, run_id${seq})
@@ -55,6 +55,7 @@ export function jobStatements(dialect: SqlDialect) {
     from ${batch} i
     where (i."leaseExpiresAt" is null or not ${hasControls(table)})
       and (i."uniqueKey" is null or ${hasKeyIndex})
+      and ${condition}
     ${order}
     on conflict do nothing
     returning namespace, id`;
@@ -100,7 +101,10 @@ export function jobStatements(dialect: SqlDialect) {
   return {
     data: jobDataStatements(dialect),
 
-    insert,
+    insert: insertIf("true"),
+
+    /** Builds an `insert` that applies only if an SQL condition holds. */
+    insertIf,
 
     /** Loads the Jobs with the keys in $1. */
     load: `select ${JOB_COLUMNS}

@@ -44,7 +44,6 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): SqlStore {
   };
   const wakes = sqlWakes(database, driver);
   const jobs = jobMethods(database, driver, wakes.announce);
-  const plainData = sqlJobData(database, driver);
   const { locked, latestRuns } = jobDataStatements(database);
   return {
     "~isStore": true,
@@ -72,7 +71,7 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): SqlStore {
     waits: sqlWaits(database),
     mailbox: sqlMailbox(database, wakes),
     wakes,
-    jobData: driver.adaptJobData?.(plainData) ?? plainData,
+    jobData: sqlJobData(database, driver),
     sweeps: sqlSweeps(database),
     transactions: driver.transactions,
     clock: LOCAL_CLOCK,

@@ -113,10 +113,14 @@ export function sqliteDatabase(
     writers: 1,
     exec,
     // Reads of one tick share a snapshot, and do not wait for the write lock.
-    execAll: (statements) =>
-      statements.every(([text]) => isRead(text))
+    execAll: (statements, check) =>
+      !check && statements.every(([text]) => isRead(text))
         ? Promise.all(statements.map((statement) => exec(...statement)))
-        : transact((send) => Array.fromAsync(statements, (statement) => send(...statement))),
+        : transact(async (send) => {
+            const results = await Array.fromAsync(statements, (statement) => send(...statement));
+            check?.(results);
+            return results;
+          }),
     urgent: exec,
     transact,
     async sendAll(exec, statements, topics) {

@@ -1,0 +1,170 @@
+// The reads of a running handler: its journal, its messages, and the state of its children.
+
+import type { JobWaitFor } from "@mesh/jobs";
+import { type JobKey, type JobRecord, keyText } from "../../../model/records.ts";
+import { callPrefixOf } from "../../../model/waits.ts";
+import { hasFailed } from "../../child-summaries.ts";
+import type { Columns, Row, Statement } from "../../database.ts";
+import type { JobDataEntry } from "../../job-data.ts";
+import {
+  type AwaitedFacts,
+  awaitedNamesOf,
+  messagesByName,
+  type OldestMessage,
+  unreadMessageOf,
+  type WaitStore,
+} from "../../waits.ts";
+import { INDEX_ORDER } from "../builder.ts";
+import { sqlChildSummaries, summariesOf } from "../child-summaries.ts";
+import type { SqlDatabase, SqlDialect } from "../dialect.ts";
+import { JOB_KEY } from "../job-rows.ts";
+import { journalCache, NO_ROWS, type StampedRow, withRows } from "./cache.ts";
+
+const CALL: Columns = [...JOB_KEY, ["call", "call", "text"]];
+
+/**
+ * Bounds on what is read before the handler asks for it, because a Job may resume often while a
+ * large call goes on: the calls whose summaries are read, the children and the bytes of results of
+ * each, and the values of messages. The bytes also bound each stored outcome of a call.
+ */
+const AHEAD = { calls: 8, children: 100, bytes: 64 * 1024, messages: 8 };
+
+/**
+ * The prefix of a step name that is stored as escaped JSON, which a database that is not UTF8 can
+ * hold. It is unambiguous, because no valid name contains a control character.
+ */
+const ESCAPED_NAME = "\x01";
+
+/** Decodes an escaped step name, so that its step does not run again. */
+export const withDecodedName = <T extends { readonly name: string }>(entry: T): T =>
+  entry.name.startsWith(ESCAPED_NAME) ? { ...entry, name: JSON.parse(entry.name.slice(1)) } : entry;
+
+type ReadMethods = "resume" | "outcome" | "progress" | "children" | "oldestMessages";
+
+export function journalReadMethods(database: SqlDatabase): Pick<WaitStore, ReadMethods> {
+  const { exec } = database;
+  const sql = readStatements(database);
+  const summaries = sqlChildSummaries(database);
+  const cache = journalCache();
+  const readMessages = (job: JobRecord, names: readonly string[]): Statement => [
+    sql.oldestMessages,
+    [...identityOf(job), JSON.stringify(names), "\n"],
+  ];
+  const readProgress = ({ namespace, id }: JobKey, calls: readonly string[]): Statement => [
+    sql.progress,
+    [{ columns: CALL, items: calls.map((call) => ({ namespace, id, call })) }],
+  ];
+  /** The statements that read what the Job was waiting for, and the decoder of their rows. */
+  const readAwaited = (job: JobRecord, waits: readonly JobWaitFor[]) => {
+    const names = awaitedNamesOf(waits);
+    const ofChildren = waits.filter((wait) => wait.kind === "children");
+    const calls = ofChildren.map(({ call }) => call);
+    const small = ofChildren.filter(({ count }) => count <= AHEAD.children).slice(0, AHEAD.calls);
+    const messages = names.length > 0 ? readMessages(job, names) : undefined;
+    const progress = calls.length > 0 ? readProgress(job, calls) : undefined;
+    const lists = small.map(({ call }) => summaries.statementOf(job, call, AHEAD.bytes));
+    const decode = (rowsOf: (statement?: Statement) => readonly Row[]): AwaitedFacts => {
+      const all = small.map(({ call }, i) => [call, summariesOf(rowsOf(lists[i]))] as const);
+      const whole = all.filter(([, one]) => one.bytes <= AHEAD.bytes && !one.rows.some(hasFailed));
+      return {
+        messages: messagesByName(names, rowsOf(messages).map(messageOf)),
+        progress: progressOf(rowsOf(progress)),
+        children: new Map(whole),
+      };
+    };
+    return {
+      statements: [messages, progress, ...lists].filter((one) => one !== undefined),
+      decode,
+    };
+  };
+  return {
+    async resume(job, waits) {
+      const known = cache.get(keyText(job));
+      const values = [...identityOf(job), callPrefixOf(job), known.lastSeq, `${known.checksum}`];
+      const { statements, decode } = readAwaited(job, waits);
+      const [rows = [], ...others] = await database.execAll([[sql.journal, values], ...statements]);
+      const added = rows.filter(({ seq }) => seq !== null) as unknown as StampedRow[];
+      const all = withRows(rows[0]?.is_known ? known : NO_ROWS, added.map(withDecodedName));
+      if (database.entryStamp) cache.set(keyText(job), all);
+      const awaited = decode((one) => (one && others[statements.indexOf(one)]) ?? []);
+      return { journal: all.rows, awaited };
+    },
+    async outcome(job, call) {
+      const [row] = await exec(sql.outcome, [...identityOf(job), call]);
+      return row?.value as string | undefined;
+    },
+    progress: async (parent, calls) => progressOf(await exec(...readProgress(parent, calls))),
+    children: summaries.read,
+    oldestMessages: async (job, names) => (await exec(...readMessages(job, names))).map(messageOf),
+  };
+}
+
+const identityOf = (job: JobRecord): unknown[] => [job.namespace, job.id, job.createdAt];
+
+const messageOf = (row: Row): OldestMessage => ({
+  ...unreadMessageOf(row as Pick<JobDataEntry, "name" | "at">),
+  rank: row.seq as number,
+  value: (row.value as string | null) ?? undefined,
+});
+
+const progressOf = (rows: readonly Row[]): AwaitedFacts["progress"] =>
+  new Map(
+    rows.map(({ call, unfinished, failed }) => [
+      call as string,
+      { hasUnfinished: unfinished !== null, hasFailed: failed !== null },
+    ]),
+  );
+
+/** $1 to $3 are the namespace, id and creation time of the Job, unless $1 is the batch `i`. */
+function readStatements(dialect: SqlDialect) {
+  const { table, rows, seq, indexedBy, jsonValues, strpos, entryStamp = "null" } = dialect;
+  const [jobs, data] = [table("jobs"), table("job_data")];
+  const ofJob = "d.namespace = $1 and d.id = $2 and d.created_at = $3";
+  const inJournal = `${ofJob} and d.kind in ('outcome', 'step')
+    and (d.kind = 'step' or substr(d.name, 1, length($4)) = $4)`;
+  const messageName = `substr(d.name, 1, ${strpos}(d.name, $5) - 1)`;
+  const anyChild = (status: string): string => `(select 1 from ${jobs} j
+    ${indexedBy("jobs_children")}
+    where parent_id = i."id" and namespace = i."namespace"
+      and status = '${status}' and parent_call between i."call" and i."call"
+    order by parent_call limit 1)`;
+  return {
+    /**
+     * Reads the steps, and the outcomes of the calls that begin with $4. It leaves out the rows up
+     * to $5 if their stamps have the sum $6. Without any row to return, it returns one of nulls.
+     */
+    journal: `with known as materialized (
+        select coalesce(cast(sum(${entryStamp}) as text) = $6, false) as is_known
+        from ${data} d where ${inJournal} and d.${seq} <= $5)
+      select is_known, d.kind, d.name, d.at, d.${seq} as seq, cast(${entryStamp} as text) as stamp,
+        case when d.kind = 'step' or octet_length(d.value) <= ${AHEAD.bytes} then d.value end
+          as value
+      from known
+      left join ${data} d on ${inJournal} and (d.${seq} > $5 or not is_known)
+      order by d.${seq}`,
+
+    outcome: `select value from ${data} d where ${ofJob} and kind = 'outcome' and name = $4`,
+
+    /**
+     * Finds the oldest unread message for each name in the JSON array $4. In the name of an entry,
+     * $5 follows that of the message. Reading a message empties `value`.
+     */
+    oldestMessages: `select name, at, seq,
+        case when row_number() over (order by seq) <= ${AHEAD.messages} then (
+          select d.value from ${data} d
+          where ${ofJob} and d.kind = 'message' and d.name = unread.name) end as value
+      from (select d.name, d.at, d.${seq} as seq,
+          row_number() over (partition by ${messageName} order by d.${seq}) as place
+        from ${data} d
+        where ${ofJob} and d.kind = 'message' and d.value <> ''
+          and ${messageName} in (select awaited.value from ${jsonValues("$4")} awaited)) unread
+      where place = 1
+      order by seq`,
+
+    progress: `select i."call" as "call",
+        coalesce(${anyChild("running")}, ${anyChild("pending")}) as unfinished,
+        coalesce(${anyChild("failed")}, ${anyChild("cancelled")}) as failed
+      from ${rows(CALL)} i
+      ${INDEX_ORDER}`,
+  };
+}
