@@ -94,7 +94,7 @@ export function postgresStore(
       exec(AWAIT_QUEUES, [JSON.stringify(works.map((work) => lockPrefix + work))]),
     // No handler has an empty name, so this is no lock of a queue.
     lockEdges: [AWAIT_QUEUES, [JSON.stringify([lockPrefix])]],
-    ...batchWrites(sessions, call),
+    ...batchWrites(database, sessions, call),
   });
   return isClockReal ? withDatabaseClock(store, clock) : store;
 }

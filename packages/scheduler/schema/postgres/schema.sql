@@ -134,6 +134,7 @@ create table jobs (
   parent_call text collate "C",
   has_waits boolean not null default false,
   run_id text,
+  notifies_end boolean not null default false,
   check (due_at is null or worker is null) not valid,
   primary key (namespace, id)
 ) with (fillfactor=48);

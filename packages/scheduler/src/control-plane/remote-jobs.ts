@@ -98,7 +98,7 @@ export function remoteJobs(database: SqlDatabase): RemoteJobs {
         const due = await lockDue(send, [...new Set(works)], limit);
         const writes = choose(due).map(({ job, worker }) => assignmentOf(job, worker, now()));
         if (writes.length === 0) return [];
-        const written = new Set((await writeJobs(send, ofJobs, writes)).map(keyText));
+        const written = new Set((await writeJobs(database, send, ofJobs, writes)).map(keyText));
         return writes.flatMap(({ next }) => (written.has(keyText(next)) ? [next] : []));
       });
     },

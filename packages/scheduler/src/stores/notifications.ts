@@ -6,8 +6,9 @@ import type { Scope } from "./flow.ts";
 /**
  * The topic of a notification. `changes` concerns a claimed Job or a worker's definitions. `waits`
  * says that the sender is about to wake Jobs, so that another worker does it if the sender dies.
+ * `ended` lists keys of Jobs in place of handlers, and goes to `onRemoteEnd` instead of `onNews`.
  */
-export type Topic = "jobs" | "schedules" | "changes" | "events" | "output" | "waits";
+export type Topic = "jobs" | "schedules" | "changes" | "events" | "output" | "waits" | "ended";
 
 /**
  * Receives a notification. `works` are the handlers whose Jobs are concerned, if the sender knows

@@ -14,6 +14,7 @@ import type {
   ScheduleFacts,
   ScheduleRecord,
 } from "../model/records.ts";
+import type { JobEnds } from "./ends.ts";
 import type { Exchange } from "./exchange.ts";
 import type { FlowStore, WorkGroup } from "./flow.ts";
 import type { JobDataStore } from "./job-data.ts";
@@ -62,6 +63,7 @@ export interface InternalStore extends Store {
   readonly waits: WaitStore;
   readonly mailbox: Mailbox;
   readonly wakes: WakeStore;
+  readonly ends: JobEnds;
   readonly sweeps: SweepStore;
   readonly transactions: CallerTransactions;
   readonly clock: StoreClock;

@@ -13,6 +13,7 @@ import type {
 import { BLOCKED_RUNS, KEPT_RUNS, keyText } from "../../model/records.ts";
 import { runKeysOf, withNames } from "../../model/schedule.ts";
 import { rewoundDelay, scheduleWokenBy } from "../../model/writes.ts";
+import { jobEnds, NO_REMOTE_ENDS } from "../ends.ts";
 import { type Exchange, storedFlags } from "../exchange.ts";
 import { emitter, type NewsListener, notificationsOf, type Topic } from "../notifications.ts";
 import { type InternalStore, LOCAL_CLOCK } from "../store.ts";
@@ -78,6 +79,7 @@ export function createMemoryStore(now: () => Instant, { standsStill = false } = 
 
 function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: NewsListener) {
   const keyOf = ({ namespace, id }: JobRecord) => ({ namespace, id });
+  const { ends, announceEnds } = jobEnds(NO_REMOTE_ENDS);
   const saveJobs: InternalStore["saveJobs"] = async (writes) => {
     const written = writes.filter((write) => writeJob({ jobs, ...tables }, write));
     const ended = new Set(written.flatMap((write) => scheduleWokenBy(write) ?? []));
@@ -89,6 +91,7 @@ function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: New
     // The end of an attempt can free a Job that waits for a limit.
     if (written.some(({ endsRun }) => endsRun)) notify("jobs");
     for (const topic of notificationsOf(written)) notify(topic);
+    announceEnds(written);
     return written.map(({ before }) => keyOf(before));
   };
   const { flow, insertJobs, claim } = memoryFlow({ jobs, ...tables }, now, notify, saveJobs);
@@ -109,6 +112,7 @@ function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: New
     saveJobs,
     queuedWorks,
     exchange,
+    ends,
     canReserve: false,
     // Each exchange tries every group, so none can drop out of the round-robin.
     wakeGroups: async () => [],

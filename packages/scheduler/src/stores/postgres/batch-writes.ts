@@ -1,8 +1,8 @@
 import type { JobKey, JobRecord } from "../../model/records.ts";
 import type { Row } from "../database.ts";
-import type { JobDriver } from "../sql/dialect.ts";
+import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
 import { isFirstSuccess, isFresh } from "../sql/job-rows.ts";
-import { insertRows } from "../sql/jobs.ts";
+import { insertRows, notifyEnds } from "../sql/jobs.ts";
 import type { CallOperation } from "./operations.ts";
 import type { PooledSessions } from "./pooled-sessions.ts";
 
@@ -13,6 +13,7 @@ import type { PooledSessions } from "./pooled-sessions.ts";
 
 /** PostgreSQL's fast paths for inserting a batch of Jobs, and for completing first attempts. */
 export function batchWrites(
+  database: SqlDatabase,
   sessions: PooledSessions,
   call: CallOperation,
 ): Pick<JobDriver, "insertNew" | "insert" | "complete"> {
@@ -31,7 +32,11 @@ export function batchWrites(
       return sessions
         .withSession((session) => call(session, "exchange", successValues(jobs)))
         .then(writtenBy)
-        .then(({ completed, hasAwaited }) => {
+        .then(({ completed, flagged, hasAwaited }) => {
+          void notifyEnds(
+            database,
+            flagged.map((i) => jobs[i] as JobRecord),
+          );
           if (hasAwaited) onAwaited();
           return completed.map((i) => jobs[i] as JobRecord);
         });
@@ -81,7 +86,9 @@ export const successValues = (jobs: readonly JobRecord[]): readonly unknown[] =>
 export interface Written {
   /** The indexes of the stored Jobs in the list of successes that was sent. */
   readonly completed: readonly number[];
-  readonly updated: readonly JobKey[];
+  /** Those of `completed` that `waitFor` has flagged. */
+  readonly flagged: readonly number[];
+  readonly updated: readonly (JobKey & Row)[];
   readonly leased: readonly JobKey[];
   /** True if another Job depends on one of the written Jobs. */
   readonly hasAwaited: boolean;

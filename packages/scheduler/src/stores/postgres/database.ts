@@ -1,12 +1,22 @@
 import { performance } from "node:perf_hooks";
 import { type Database, type Exec, ignoreEnded, type Statement } from "../database.ts";
+import type { RemoteEnds, UnfinishedJob } from "../ends.ts";
 import { emitter, type PeerChannel, type StoreWarning, type Topic } from "../notifications.ts";
-import type { SqlDatabase } from "../sql/dialect.ts";
+import { INDEX_ORDER, select } from "../sql/builder.ts";
+import type { SqlDatabase, SqlDialect } from "../sql/dialect.ts";
+import { JOB_KEY, keyRows } from "../sql/job-rows.ts";
 import { MAIN_QUERY, postgresDialect } from "../sql/postgres-dialect.ts";
 import { type DatabaseClock, databaseClock } from "./clock.ts";
 import { commitWatcher } from "./commit-watcher.ts";
 import { exposureWarning } from "./default-privileges.ts";
-import { LOCK_TIMEOUT, lockError, noResponse, sqlStateOf } from "./errors.ts";
+import {
+  LOCK_TIMEOUT,
+  lockError,
+  noResponse,
+  PERMISSION_DENIED,
+  READ_ONLY,
+  sqlStateOf,
+} from "./errors.ts";
 import { checkHealth, type ServerSettings } from "./health.ts";
 import { type Listener, listenerOf } from "./listener.ts";
 import { checkMigrated, migrateWithin, migrateWithRetries, runMigration } from "./migrate.ts";
@@ -15,11 +25,15 @@ import { notifications } from "./notifications.ts";
 import { type PostgresPool, sizeOf, timeoutsOf } from "./pool.ts";
 import { lockRetryMs, type PooledSessions, pooledSessions } from "./pooled-sessions.ts";
 import { awaitStandby } from "./replication.ts";
+import type { Session } from "./session.ts";
 import { statistics } from "./statistics.ts";
 import { type CallerExec, isCallerExec, within } from "./transaction.ts";
 import { limiter } from "./waiting.ts";
 
 const QUIET_MS = 250;
+/** How long no Job is flagged for `waitFor` after the server has refused to. */
+const REFUSED_MS = 10_000;
+const REFUSALS: readonly string[] = [LOCK_TIMEOUT, PERMISSION_DENIED, READ_ONLY];
 
 /**
  * Builds the `SqlDatabase` for the tables in `schema`. Notifications and heartbeats use one client
@@ -57,7 +71,7 @@ export function postgresDatabase(
    * retrying once this has changed and no scheduler is left.
    */
   let cancellations = 0;
-  let settings: ServerSettings = { allowsPrepared: false };
+  let settings: ServerSettings = { allowsPrepared: false, mayUpdate: false };
   const watcher = commitWatcher(exec, notifier.notify);
   let enqueuedAt = -Infinity;
   /**
@@ -79,8 +93,10 @@ export function postgresDatabase(
     }
     if (xid !== undefined) watcher.add(xid, topic, works);
   };
+  const dialect = postgresDialect((name) => `${prefix}.${name}`);
+  const flag = endFlagger(sessions, dialect);
   const database: SqlDatabase = {
-    ...postgresDialect((name) => `${prefix}.${name}`),
+    ...dialect,
     async open() {
       const before = cancellations;
       const isCancelled = () => cancellations > before && !warnings.hasListeners();
@@ -103,6 +119,7 @@ export function postgresDatabase(
       cancellations += 1;
       clock.stop();
       planner.stop();
+      listenerOf(listen).endLinger?.();
       const topics = watcher.close();
       if (topics.length > 0) await database.sendAll(exec, [], topics).catch(() => undefined);
     },
@@ -128,6 +145,11 @@ export function postgresDatabase(
     },
     within,
     onNews: notifier.onNews,
+    remoteEnds: {
+      onRemoteEnd: notifier.onRemoteEnd,
+      isListening: notifier.peers.isConnected,
+      flag: async (keys) => (settings.mayUpdate ? flag(keys) : undefined),
+    },
     onWarning(listener) {
       const unsubscribe = warnings.listen(listener);
       return () => {
@@ -143,6 +165,37 @@ export function postgresDatabase(
     },
   };
   return { database, sessions, clock, peers: notifier.peers };
+}
+
+/**
+ * Builds `flag`. Its commit does not wait for the disk or a standby, so it holds its row locks only
+ * briefly; a flag that a crash loses only leaves the Job to the poll.
+ */
+function endFlagger(sessions: PooledSessions, { table, rows }: SqlDialect): RemoteEnds["flag"] {
+  const unfinished = `${rows(JOB_KEY)} i
+    join ${table("jobs")} j on j.namespace = i."namespace" and j.id = i."id"
+    where j.status || '' in ('pending', 'running')`;
+  const text = `with flagged as (
+      update ${table("jobs")} set notifies_end = true
+      where (namespace, id) in (
+        select j.namespace, j.id from ${unfinished} and not j.notifies_end
+        for no key update of j skip locked)
+      returning namespace, id)
+    select j.namespace, j.id,
+      j.notifies_end or (j.namespace, j.id) in (select * from flagged) as "isFlagged"
+    from ${unfinished} and (select set_config('synchronous_commit', 'off', true)) is not null
+    ${INDEX_ORDER}`;
+  let refusedAt = -Infinity;
+  return async (keys) => {
+    if (performance.now() - refusedAt < REFUSED_MS) return undefined;
+    const send = ({ exec }: Session) => select<UnfinishedJob>(exec, text, [keyRows(keys)]);
+    return sessions.withSession(send, { retriesLocks: false }).catch((error: unknown) => {
+      // A server that refuses the write, as during an index build, may still allow a read.
+      if (!REFUSALS.includes(sqlStateOf(error))) throw error;
+      refusedAt = performance.now();
+      return undefined;
+    });
+  };
 }
 
 function transactions(

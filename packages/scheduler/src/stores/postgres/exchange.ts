@@ -21,7 +21,7 @@ import { type Findings, limitsReport, stateOf } from "../queue-state.ts";
 import { INDEX_ORDER, select } from "../sql/builder.ts";
 import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
 import { takenJob } from "../sql/job-rows.ts";
-import { byKey, updateRows, writeRows } from "../sql/jobs.ts";
+import { byKey, flaggedEnds, notifyEnds, updateRows, writeRows } from "../sql/jobs.ts";
 import { isUsualSuccess, successValues, writtenBy } from "./batch-writes.ts";
 import { LOCK_TIMEOUT, sqlStateOf } from "./errors.ts";
 import { versioned } from "./migrations/routines.ts";
@@ -141,6 +141,8 @@ export function postgresExchange(database: SqlDatabase, options: ExchangeOptions
     const rows = await options.call(session, "exchange", values, lockMs);
     const written = writtenBy(rows);
     const { hasAwaited } = written;
+    const flagged = written.flagged.map((i) => successes[i] as JobRecord);
+    void notifyEnds(database, [...flagged, ...flaggedEnds(written.updated)]);
     const completed = written.completed.map((i) => successes[i] as JobRecord);
     const stored = storedOf(writes, completed, others, written.updated);
     const leased = storedFlags(

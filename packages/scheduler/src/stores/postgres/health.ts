@@ -13,6 +13,8 @@ import { isUnfinished } from "./migrator/deferred.ts";
 export interface ServerSettings {
   /** Whether `PREPARE TRANSACTION` is enabled. */
   readonly allowsPrepared: boolean;
+  /** Whether the role may update Jobs. */
+  readonly mayUpdate: boolean;
 }
 
 interface HealthOptions {
@@ -46,7 +48,7 @@ export async function checkHealth(
   const { client = "UTF8" } = facts;
   if (client !== "UTF8") warn(await encodingWarning(exec, schema, String(client)));
   if (facts.may_repair) await repair(exec, schema);
-  return { allowsPrepared: facts.allows_prepared === true };
+  return { allowsPrepared: facts.allows_prepared === true, mayUpdate: facts.may_update === true };
 }
 
 /**
@@ -79,6 +81,8 @@ function inspection(schema: string, indexes: readonly Index[]): string {
       version() as version,
       current_setting('client_encoding') as client,
       current_setting('max_prepared_transactions') <> '0' as allows_prepared,
+      has_table_privilege('${schema}.jobs', 'update')
+        and current_setting('transaction_read_only') = 'off' as may_update,
       has_table_privilege('${schema}.jobs', 'insert') and not ${isUnfinished(schema)}
         and current_setting('transaction_read_only') = 'off'
         and current_setting('transaction_isolation') = 'read committed' as may_repair`;

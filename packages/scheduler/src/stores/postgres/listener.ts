@@ -1,9 +1,19 @@
 import { randomUUID } from "node:crypto";
+import { performance } from "node:perf_hooks";
 import type { Exec } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { noResponse } from "./errors.ts";
 import type { PostgresClient, PostgresPool } from "./pool.ts";
-import { connect, ignore, release, sharedOn, timeoutsOf } from "./pool.ts";
+import {
+  connect,
+  hasQueue,
+  ignore,
+  release,
+  sharedOn,
+  sizeOf,
+  slotsInUse,
+  timeoutsOf,
+} from "./pool.ts";
 import { sessionOn } from "./session.ts";
 import { clearTimer, limiter, setTimer, sleep } from "./waiting.ts";
 
@@ -13,6 +23,11 @@ export interface Subscriber {
   /** The pool that the store writes to. `exec` sends a statement through that pool. */
   readonly pool: PostgresPool;
   readonly exec: Exec;
+  /**
+   * True for a subscriber that comes and goes, and polls by itself while nothing is delivered. It
+   * gets a connection only if the pool can spare one, and that connection returns to the pool.
+   */
+  readonly isOptional?: boolean;
   onNotification(payload: string): void;
   /** Called when notifications may have been missed. */
   poll(): void;
@@ -37,6 +52,8 @@ export interface Listener {
   isListening?(channel: string): boolean;
   /** Reports a suspected failover, so that the listen connection is checked at the next tick. */
   suspect(): void;
+  /** Closes a connection that is kept only for the next optional subscriber. Absent as above. */
+  endLinger?(): void;
 }
 
 interface State {
@@ -49,10 +66,20 @@ interface State {
   delivers?: boolean | undefined;
   isMaintaining: boolean;
   ticksSinceCheck: number;
+  /** When an attempt to listen last failed. */
+  failedAt: number;
+  /** Set between the last optional subscriber's leaving and the return of the connection. */
+  linger?: ReturnType<typeof setTimer> | undefined;
 }
 
 const TICK_MS = 500;
 const TICKS_PER_CHECK = 20;
+/**
+ * How long the connection waits for the next optional subscriber, as in a series of short waits.
+ */
+const LINGER_MS = 50;
+/** How long optional subscribers go without a connection after a failure, as behind a pooler. */
+const OPTIONAL_RETRY_MS = 10_000;
 /** This many stores for one schema on one pool cause a warning, as likely left by hot reloads. */
 const STALE_COUNT = 5;
 
@@ -63,7 +90,14 @@ export function listenerOf(pool: PostgresPool): Listener {
 function createListener(pool: PostgresPool): Listener {
   const subscribers = new Set<Subscriber>();
   const channels = new Set<string>();
-  const state: State = { pool, subscribers, channels, isMaintaining: false, ticksSinceCheck: 0 };
+  const state: State = {
+    pool,
+    subscribers,
+    channels,
+    isMaintaining: false,
+    ticksSinceCheck: 0,
+    failedAt: -Infinity,
+  };
   let timer: ReturnType<typeof setTimer> | undefined;
   const tick = (): void => {
     timer = setTimer(tick, TICK_MS).unref();
@@ -71,19 +105,34 @@ function createListener(pool: PostgresPool): Listener {
     void maintain(state);
     for (const { channel, poll } of subscribers) if (!channels.has(channel)) poll();
   };
+  const stopLingering = (): void => {
+    clearTimer(state.linger);
+    state.linger = undefined;
+  };
+  const giveBack = (): void => {
+    stopLingering();
+    state.connection?.giveBack();
+  };
   return {
     subscribe(subscriber) {
+      stopLingering();
       if (subscribers.size === 0) timer = setTimer(tick, TICK_MS).unref();
       subscribers.add(subscriber);
-      const { length } = [...subscribers].filter(({ channel }) => channel === subscriber.channel);
+      const { length } = requiredOf(state).filter(({ channel }) => channel === subscriber.channel);
       if (length >= STALE_COUNT) subscriber.warn(staleInstances(length));
       void maintain(state);
       return () => {
         subscribers.delete(subscriber);
         if (subscribers.size > 0) return;
         clearTimer(timer);
-        state.connection?.discard();
+        if (!subscriber.isOptional) state.connection?.discard();
+        else if (state.connection || state.isMaintaining)
+          state.linger = setTimer(giveBack, LINGER_MS);
       };
+    },
+    endLinger() {
+      if (state.linger !== undefined) state.connection?.discard();
+      stopLingering();
     },
     reservedFor: (other) => (other === pool || state.delivers ? state.connection?.exec : undefined),
     isListening: (channel) => channels.has(channel),
@@ -99,10 +148,27 @@ function createListener(pool: PostgresPool): Listener {
  */
 async function maintain(state: State): Promise<void> {
   if (state.isMaintaining) return;
+  if (!wantsConnection(state)) return state.connection?.giveBack();
   state.isMaintaining = true;
   const connection = state.connection ?? (await open(state));
   if (connection !== undefined) await refresh(state, connection).catch(ignore);
   state.isMaintaining = false;
+  if (state.subscribers.size === 0 || (state.delivers && state.connection)) return;
+  state.failedAt = performance.now();
+  if (!wantsConnection(state)) state.connection?.giveBack();
+}
+
+const requiredOf = ({ subscribers }: State): readonly Subscriber[] =>
+  [...subscribers].filter(({ isOptional }) => !isOptional);
+
+/** Optional subscribers take no last client of a pool that they also read from, or wait for. */
+function wantsConnection(state: State): boolean {
+  const { pool, subscribers, connection } = state;
+  if (requiredOf(state).length > 0) return true;
+  if (performance.now() - state.failedAt < OPTIONAL_RETRY_MS) return false;
+  if (connection !== undefined) return !hasQueue(pool);
+  const spared = [...subscribers].some((subscriber) => subscriber.pool === pool) ? 1 : 0;
+  return slotsInUse(pool) + spared < sizeOf(pool);
 }
 
 async function open(state: State): Promise<Reserved | undefined> {
@@ -114,14 +180,16 @@ async function open(state: State): Promise<Reserved | undefined> {
     for (const subscriber of subscribers) if (subscriber.pool !== pool) subscriber.warn(warning);
   });
   if (!client) return undefined;
-  state.ticksSinceCheck = TICKS_PER_CHECK;
+  // The result of the last probe is reused only by optional subscribers, which connect often.
+  if (requiredOf(state).length > 0 || !state.delivers) state.delivers = undefined;
+  if (!state.delivers) state.ticksSinceCheck = TICKS_PER_CHECK;
   state.connection = reserve(pool, client, {
     onNotification(channel, payload) {
       for (const one of subscribers) if (one.channel === channel) one.onNotification(payload);
     },
-    onClose() {
+    onClose(isHealthy) {
       state.connection = undefined;
-      state.delivers = undefined;
+      if (!isHealthy) state.delivers = undefined;
       state.channels.clear();
     },
   });
@@ -130,8 +198,8 @@ async function open(state: State): Promise<Reserved | undefined> {
 
 async function refresh(state: State, connection: Reserved): Promise<void> {
   const { pool, subscribers } = state;
-  const [first] = subscribers;
-  if (first === undefined) return connection.discard();
+  const [first] = [...requiredOf(state), ...subscribers];
+  if (first === undefined) return state.linger ? undefined : connection.giveBack();
   if (state.ticksSinceCheck >= TICKS_PER_CHECK) {
     state.ticksSinceCheck = 0;
     await connection.check();
@@ -151,6 +219,7 @@ async function updateChannels(
   { subscribers, channels }: State,
   connection: Reserved,
 ): Promise<void> {
+  if (subscribers.size === 0) return;
   const wanted = new Set([...subscribers].map(({ channel }) => channel));
   for (const channel of channels) {
     if (wanted.has(channel)) continue;
@@ -192,12 +261,14 @@ export interface Reserved {
   /** Discards the connection if it is read-only or does not respond. */
   check(): Promise<void>;
   discard(): void;
+  /** Stops listening, and returns the client to the pool. */
+  giveBack(): void;
   isOpen(): boolean;
 }
 
 interface ReservedEvents {
   onNotification(channel: string, payload: string): void;
-  onClose(): void;
+  onClose(isHealthy: boolean): void;
 }
 
 /**
@@ -220,26 +291,46 @@ function reserve(pool: PostgresPool, client: PostgresClient, events: ReservedEve
     if (!isOpen) return;
     isOpen = false;
     release(pool, client, true);
-    events.onClose();
+    events.onClose(false);
   };
   const serialized =
     (send: Exec): Exec =>
     (text, values) =>
       exclusively(
-        () => send(text, values).finally(() => session.isBroken() && discard()),
+        async () => {
+          // The client may belong to somebody else by now.
+          if (!isOpen) throw noResponse(0);
+          return send(text, values).finally(() => session.isBroken() && discard());
+        },
         waitMs,
         () => noResponse(waitMs),
       );
   const exec = serialized(session.exec);
-  client.on("error", discard);
-  client.on("notification", (message) => {
-    const { channel = "", payload = "" } = message as { channel?: string; payload?: string };
+  const onNotification = (message: { channel?: string; payload?: string | undefined }): void => {
+    const { channel = "", payload = "" } = message;
     if (channel === probe) hasProbeArrived = true;
     else events.onNotification(channel, payload);
-  });
+  };
+  const releaseAs = (isBroken: boolean): void => {
+    release(pool, client, isBroken);
+    const emitter = client as unknown as NodeJS.EventEmitter;
+    emitter.off("notification", onNotification).off("error", discard).off("error", ignore);
+  };
+  client.on("error", discard);
+  client.on("notification", onNotification);
   return {
     exec,
     discard,
+    giveBack() {
+      if (!isOpen) return;
+      isOpen = false;
+      events.onClose(true);
+      const unlisten = () => session.execBare("unlisten *", []);
+      exclusively(unlisten, waitMs, () => noResponse(waitMs)).then(
+        () => releaseAs(session.isBroken()),
+        () => releaseAs(true),
+      );
+    },
     isOpen: () => isOpen,
     async check() {
       const text = "select current_setting('transaction_read_only') = 'on' as read_only";

@@ -1,5 +1,6 @@
 import { rangeError } from "../../errors/errors.ts";
 import type { Statement } from "../database.ts";
+import type { EndListener } from "../ends.ts";
 import {
   emitter,
   type NewsListener,
@@ -56,6 +57,11 @@ export function notifications({ pool, listen, schema, sessions, warn }: Notifica
    * claims.
    */
   let ticket = randomTicket();
+  const ends = emitter<Parameters<EndListener>>();
+  /** The keys of the ended Jobs that wait for an earlier notification of such keys to be sent. */
+  const unsentEnds: string[] = [];
+  let isSendingEnds = false;
+  const canListen = listen !== pool || sizeOf(pool) > 1;
   const callListeners: NewsListener = (...news) => {
     for (const listener of listeners) listener(...news);
   };
@@ -70,12 +76,9 @@ export function notifications({ pool, listen, schema, sessions, warn }: Notifica
       pool,
       exec: sessions.exec,
       onNotification(payload) {
-        const [topic, origin = "", ...rest] = payload.split(" ");
-        const [, sender, digits] = /^(.*)\.(\d{1,15})$/.exec(origin) ?? [];
-        const list = listIn(rest.join(" "));
+        const { topic, sender, number, list } = parsePayload(payload);
         if (topic === PEERS) messages.emit(list ?? []);
-        else if (sender !== self)
-          callListeners(topic as Topic, list, digits ? Number(digits) : undefined);
+        else if (sender !== self && topic !== "ended") callListeners(topic as Topic, list, number);
       },
       poll: () => ALL_TOPICS.forEach((topic) => void callListeners(topic)),
       warn(warning) {
@@ -97,9 +100,38 @@ export function notifications({ pool, listen, schema, sessions, warn }: Notifica
       );
     }, NOTIFY_MS);
   };
+  /** Sends ends without the delay of `NOTIFY_MS`, because a caller is waiting for each. */
+  const sendEnds = async (): Promise<void> => {
+    isSendingEnds = true;
+    while (unsentEnds.length > 0) {
+      await send(payloadOf("ended", `${self}.0`, unsentEnds.splice(0, countFitting(unsentEnds))));
+    }
+    isSendingEnds = false;
+  };
   return {
+    onRemoteEnd(listener: EndListener): () => void {
+      const unlisten = ends.listen(listener);
+      if (!canListen) return unlisten;
+      const leave = listenerOf(listen).subscribe({
+        channel,
+        pool,
+        exec: sessions.exec,
+        isOptional: true,
+        onNotification(payload) {
+          if (!payload.startsWith("ended ")) return;
+          const { sender, list } = parsePayload(payload);
+          if (sender !== self) listener(list);
+        },
+        poll: () => listener(),
+        warn: ignore,
+      });
+      return () => {
+        unlisten();
+        leave();
+      };
+    },
     onNews(listener: NewsListener) {
-      if (listen === pool && sizeOf(pool) === 1) {
+      if (!canListen) {
         const message = "the pool must have 2 clients or more: one is reserved for notifications";
         throw rangeError("invalidArgument", message);
       }
@@ -117,6 +149,12 @@ export function notifications({ pool, listen, schema, sessions, warn }: Notifica
     hasListeners: (): boolean => listeners.size > 0,
     /** After a commit: notifies this process at once, and the others soon. */
     async notify(topic: Topic, works: Works): Promise<void> {
+      if (topic === "ended") {
+        ends.emit(works);
+        for (const key of works ?? []) unsentEnds.push(key);
+        if (!isSendingEnds) void sendEnds();
+        return nextTick();
+      }
       callListeners(topic, works, ticket);
       const later = justSent.get(topic);
       if (later !== undefined) return void later.push(works);
@@ -137,6 +175,27 @@ const randomTicket = (): number => Math.floor(Math.random() * 1_000_000);
 function payloadOf(topic: string, sender: string, works: Works): string {
   const names = JSON.stringify(works) ?? "";
   return `${topic} ${sender} ${names.length > MAX_PAYLOAD ? "" : names}`.trim();
+}
+
+/** How many of the first `names` fit into one payload; at least one. */
+function countFitting(names: readonly string[]): number {
+  let length = "[".length;
+  const firstLeft = names.findIndex((name) => {
+    length += JSON.stringify(name).length + ",".length;
+    return length > MAX_PAYLOAD;
+  });
+  return firstLeft < 0 ? names.length : Math.max(firstLeft, 1);
+}
+
+function parsePayload(payload: string) {
+  const [topic, origin = "", ...rest] = payload.split(" ");
+  const [, sender, digits] = /^(.*)\.(\d{1,15})$/.exec(origin) ?? [];
+  return {
+    topic,
+    sender,
+    number: digits ? Number(digits) : undefined,
+    list: listIn(rest.join(" ")),
+  };
 }
 
 /**

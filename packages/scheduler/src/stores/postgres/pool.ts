@@ -151,7 +151,11 @@ function holdersOn(pool: PostgresPool): Holders {
   });
 }
 
-function slotsInUse(pool: PostgresPool): number {
+/** Whether a request waits for a client, because all are in use. */
+export const hasQueue = (pool: PostgresPool): boolean =>
+  slotsInUse(pool) >= sizeOf(pool) && ((pool as PoolState).waitingCount ?? 0) > 0;
+
+export function slotsInUse(pool: PostgresPool): number {
   const { totalCount = 0, idleCount = 0 } = pool as PoolState;
   return totalCount - idleCount;
 }

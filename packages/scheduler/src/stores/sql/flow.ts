@@ -228,7 +228,7 @@ function enqueueOperations(send: Exec, context: EnqueueContext) {
         return removeWithin({ database, driver, sql: ofJobs, transaction }, writes);
       }
       for (const { work } of reopened) works.add(work);
-      return queueBehindStopping(reopened, await writeJobs(send, ofJobs, writes));
+      return queueBehindStopping(reopened, await writeJobs(database, send, ofJobs, writes));
     },
     async findByKey(keys, options) {
       const text = options?.locks ? sql.lockByKey : sql.findByKey;

@@ -41,6 +41,10 @@ export function jobStatements(dialect: SqlDialect) {
   const handlers = dialect.jsonValues("$1");
   const nextHandler = (condition: string): string => `(select min(j.work) from ${jobs} j
     where j.work > w.work ${condition} and j.due_at is not null and j.worker is null)`;
+  /** The returned column that says that a flagged Job has ended. Only PostgreSQL has the flag. */
+  const notifiesEnd = dialect.isPostgres
+    ? `, ${job}.notifies_end and ${job}.status not in ('pending', 'running') as notifies_end`
+    : "";
   const { seq, batch, order, hasKeyIndex } = dialect.insertion;
   const insertIf = (condition: string): string => `insert into ${jobs} (
       namespace, id, version, work, status, spec, run, history, schedule_uid,
@@ -138,7 +142,7 @@ export function jobStatements(dialect: SqlDialect) {
       where ${job}.namespace = i."namespace" and ${job}.id = i."id"
         and ${job}.created_at + 0 = i."createdAt" and ${job}.version = i."version" - 1
         and coalesce(${job}.worker = i."holder", true)
-      returning ${job}.namespace, ${job}.id, ${job}.is_awaited`,
+      returning ${job}.namespace, ${job}.id, ${job}.is_awaited${notifiesEnd}`,
 
     /** Locks the Jobs that `remove` would delete. */
     lockUnchanged: `select j.namespace, j.id

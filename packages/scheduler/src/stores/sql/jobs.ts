@@ -5,6 +5,7 @@ import { keyText } from "../../model/records.ts";
 import { splitWrites } from "../../model/sizes.ts";
 import { scheduleWokenBy } from "../../model/writes.ts";
 import { type Exec, ignoreEnded, type Row, type Rows, type Statement } from "../database.ts";
+import { jobEnds } from "../ends.ts";
 import type { Exchange } from "../exchange.ts";
 import { statusAfterRemoval } from "../job-data.ts";
 import { oversizeOf } from "../listing.ts";
@@ -35,7 +36,9 @@ export type AnnounceWork = (work: PendingWork) => Promise<void>;
 export function jobMethods(database: SqlDatabase, driver: JobDriver, announceWork: AnnounceWork) {
   const sql = jobStatements(database);
   const { exec, now } = database;
+  const { ends, announceEnds } = jobEnds(database.remoteEnds);
   const announce = (writes: readonly JobWrite[], hasEdges = false): void => {
+    announceEnds(writes);
     for (const topic of notificationsOf(writes)) {
       void database.notify(
         topic,
@@ -70,6 +73,7 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver, announceWor
   };
   return {
     exchange,
+    ends,
     canReserve: true,
     async saveJobs(all) {
       let written: readonly JobKey[] = [];
@@ -151,7 +155,7 @@ async function saveJobs(
   ) {
     const jobs = writes.map(({ next }) => next as JobRecord).sort(byKey);
     const completed = jobs.length === 0 ? [] : await driver.complete?.(jobs, onAwaited);
-    return completed?.map(keyOf) ?? writeJobs(database.exec, sql, writes, onAwaited);
+    return completed?.map(keyOf) ?? writeJobs(database, database.exec, sql, writes, onAwaited);
   }
   return database.transact((own) => writeAndWake(database, own, sql, writes, onAwaited));
 }
@@ -168,10 +172,10 @@ export async function writeAndWake(
   onAwaited: () => void,
 ): Promise<readonly JobKey[]> {
   const uids = [...new Set(writes.flatMap((write) => scheduleWokenBy(write) ?? []))];
-  if (uids.length === 0) return writeJobs(exec, sql, writes, onAwaited);
+  if (uids.length === 0) return writeJobs(database, exec, sql, writes, onAwaited);
   const schedules = { columns: SCHEDULE_KEY, items: uids.sort().map((uid) => ({ uid })) };
   await exec(sql.lockSchedules, [schedules]);
-  const written = await writeJobs(exec, sql, writes, onAwaited);
+  const written = await writeJobs(database, exec, sql, writes, onAwaited);
   const woken = await exec(sql.wakeSchedules, [schedules, database.now()]).catch(ignoreEnded);
   if (woken?.length) await database.notify("schedules", exec);
   return written;
@@ -182,6 +186,7 @@ export async function writeAndWake(
  * `onAwaited` if the database reports that one of them has dependents.
  */
 export async function writeJobs(
+  database: SqlDatabase,
   exec: Exec,
   sql: JobStatements,
   writes: readonly JobWrite[],
@@ -201,7 +206,22 @@ export async function writeJobs(
     const stored = writes.filter(({ before }) => known.has(keyText(before)));
     for (const statement of relatedWrites(sql, stored)) await exec(...statement);
   }
+  await notifyEnds(database, flaggedEnds(rows), exec === database.exec ? undefined : exec);
   return written;
+}
+
+/** Among the rows that `update` returns, the ended Jobs that `waitFor` has flagged. */
+export const flaggedEnds = (rows: readonly Row[]): readonly JobKey[] =>
+  rows.filter((row) => row.notifies_end).map(keyOf);
+
+/** Notifies the callers of `waitFor` that these Jobs have ended, once `transaction` commits. */
+export async function notifyEnds(
+  database: SqlDatabase,
+  jobs: readonly JobKey[],
+  transaction?: Exec,
+): Promise<void> {
+  if (jobs.length === 0) return;
+  await database.notify("ended", transaction, jobs.map(keyText)).catch(ignoreEnded);
 }
 
 interface CallerContext {

@@ -319,7 +319,7 @@ async function writeChanges(
   const kept = changes.flatMap(({ record, isRemoved }) => (isRemoved ? [] : [record]));
   const removed = changes.flatMap(({ record: { uid }, isRemoved }) => (isRemoved ? [{ uid }] : []));
   if (writes.length > 0) {
-    const written = await writeJobs(exec, sql.ofJobs, writes);
+    const written = await writeJobs(database, exec, sql.ofJobs, writes);
     if (written.length < writes.length) throw new LostRaceError();
   }
   const batch = (text: string, columns: Columns, items: readonly object[]): readonly Statement[] =>

@@ -4,6 +4,7 @@ import type { Instant } from "@mesh/input";
 import { LostRaceError, StoreError } from "../../errors/errors.ts";
 import { realTimers, yieldToIo } from "../../model/real-timers.ts";
 import type { Database, Exec, Row } from "../database.ts";
+import { NO_REMOTE_ENDS } from "../ends.ts";
 import { emitter, type NewsListener, type StoreWarning, type Topic } from "../notifications.ts";
 import { isRows } from "../sql/builder.ts";
 import type { SqlDatabase } from "../sql/dialect.ts";
@@ -140,6 +141,11 @@ export function sqliteDatabase(
     sendWithin,
     notifyLater,
     notify,
+    // Any commit of another connection may have ended a Job, and each is announced as `events`.
+    remoteEnds: {
+      ...NO_REMOTE_ENDS,
+      onRemoteEnd: (listener) => lifecycle.onNews((topic) => topic === "events" && listener()),
+    },
     grew: () => undefined,
   };
 }

@@ -25,6 +25,7 @@ import { runTurns } from "./021-run-turns.ts";
 import { orderAndPatches } from "./022-order-and-patches.ts";
 import { firstStart } from "./023-first-start.ts";
 import { groupLimits } from "./024-group-limits.ts";
+import { notifiesEnd } from "./025-notifies-end.ts";
 import { revokeDefault } from "./call-privileges.ts";
 import { FUNCTIONS, PUBLIC_CALLS, routines, TRIGGER_TABLES } from "./routines.ts";
 
@@ -76,6 +77,7 @@ const MIGRATIONS = [
   orderAndPatches,
   firstStart,
   groupLimits,
+  notifiesEnd,
 ];
 
 /**

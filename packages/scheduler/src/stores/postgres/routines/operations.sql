@@ -66,6 +66,7 @@ create or replace function mesh.exchange(
 returns setof mesh.exchange_row language plpgsql :pinned_plans as $$
 declare
   completed json;
+  flagged json;
   updated json;
   leased json;
   has_awaited boolean;
@@ -95,8 +96,9 @@ begin
       where j.namespace = i.namespace and j.id = i.id
         and j.created_at + 0 = i.created_at and j.version = i.version - 1
         and coalesce(j.worker, succeeded_on) = succeeded_on
-      returning i.n, j.is_awaited)
-    select json_agg(n - 1), bool_or(is_awaited) into completed, has_awaited from stored;
+      returning i.n, j.is_awaited, j.notifies_end)
+    select json_agg(n - 1), json_agg(n - 1) filter (where notifies_end), bool_or(is_awaited)
+    into completed, flagged, has_awaited from stored;
   end if;
   if writes is not null then
     with stored as (:update_writes)
@@ -108,7 +110,7 @@ begin
   end if;
   return next mesh.report_row(json_build_object('completed', coalesce(completed, '[]'),
     'updated', coalesce(updated, '[]'), 'leased', coalesce(leased, '[]'),
-    'hasAwaited', has_awaited is true));
+    'flagged', coalesce(flagged, '[]'), 'hasAwaited', has_awaited is true));
   if request is not null then
     return query select * from mesh.claim(request, stored_writes =>
       coalesce(json_array_length(completed), 0) + coalesce(json_array_length(updated), 0));

@@ -1,0 +1,192 @@
+// `waitFor` is told of the end of its Job. Most tests stop its clock, so that no poll is due.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import type pg from "pg";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { createScheduler, type HandlerContext } from "../src/index.ts";
+import { grantsSql, postgresStore } from "../src/postgres.ts";
+import { systemClock } from "../src/runtime/clock.ts";
+import { startPgBouncer } from "./pgbouncer.ts";
+import { postgresFixture, serverUrl } from "./postgres-fixture.ts";
+
+vi.setConfig({ testTimeout: 20_000, hookTimeout: 10_000 });
+
+const until = (isDone: () => boolean) =>
+  expect.poll(isDone, { interval: 5, timeout: 10_000 }).toBe(true);
+
+function stopPolls(): void {
+  const clock = vi.spyOn(systemClock, "elapsed").mockReturnValue(systemClock.elapsed());
+  onTestFinished(() => clock.mockRestore());
+}
+
+type Handler = (context: HandlerContext, pool: pg.Pool) => unknown;
+
+async function setUp(handler: Handler = () => 1) {
+  const { schema, admin, newPool } = postgresFixture();
+  const warnings: string[] = [];
+  const newProcess = (config?: pg.PoolConfig) => {
+    const pool = newPool(config);
+    const sent: string[] = [];
+    const counts = { connections: 0 };
+    pool.on("connect", (client) => {
+      counts.connections += 1;
+      const query = client.query.bind(client);
+      const record = (config: pg.QueryConfig) => {
+        sent.push(`${config.text} ${JSON.stringify(config.values)}`);
+        return query(config);
+      };
+      Object.assign(client, { query: record });
+    });
+    const scheduler = createScheduler({
+      store: postgresStore(pool, { schema }),
+      work: { job: (context) => handler(context, admin) },
+      onEvent: ({ type, message }) => void (/^store\./.test(type) && warnings.push(message)),
+    });
+    onTestFinished(() => scheduler.stop({ drainSeconds: 0 }));
+    const count = (pattern: RegExp): number => sent.filter((text) => pattern.test(text)).length;
+    return { scheduler, pool, sent, counts, count };
+  };
+  const worker = newProcess();
+  const { id } = await worker.scheduler.enqueue({ work: "job", backoffLimit: 0 });
+  const row = async () => (await admin.query(`select * from ${schema}.jobs`)).rows[0];
+  return { schema, admin, newProcess, worker, id, row, warnings };
+}
+
+const READ = /"isFlagged"|j\.status not in/;
+const NOTIFICATION = /pg_notify.*"ended /;
+
+async function completeInTransaction({ complete }: HandlerContext, pool: pg.Pool) {
+  const transaction = await pool.connect();
+  await transaction.query("begin");
+  await complete({ transaction });
+  await transaction.query("commit").finally(() => transaction.release());
+}
+
+const ENDINGS: readonly (readonly [string, Handler | "cancel", string])[] = [
+  ["a success", () => 1, "succeeded"],
+  ["a failure", () => Promise.reject(new Error("broken")), "failed"],
+  ["a completion in a transaction", completeInTransaction, "succeeded"],
+  ["a cancellation", "cancel", "cancelled"],
+];
+
+it.each(ENDINGS)("%s in another process costs one notification", async (_, ending, status) => {
+  const { newProcess, worker, id, row } = await setUp(
+    typeof ending === "string" ? undefined : ending,
+  );
+  const caller = newProcess();
+  const { version } = await row();
+  stopPolls();
+  const waiting = caller.scheduler.waitFor(id);
+  // The second read covers the time until the connection listens.
+  await until(() => caller.count(READ) >= 2 && caller.pool.idleCount === 1);
+  expect(await row()).toMatchObject({ version, notifies_end: true });
+  caller.sent.length = 0;
+  await (typeof ending === "string" ? worker.scheduler[ending](id) : worker.scheduler.runDue());
+  expect(await waiting).toMatchObject({ status });
+  expect(caller.sent.filter((text) => !text.startsWith("unlisten"))).toHaveLength(1);
+  // A caller's transaction may send the notification on its own connection.
+  expect(worker.count(NOTIFICATION)).toBeLessThanOrEqual(1);
+});
+
+it("a Job that nobody awaits costs no notification", async () => {
+  const { worker, id, row } = await setUp();
+  await worker.scheduler.waitFor(id, { timeoutSeconds: 0 }).catch(() => undefined);
+  await worker.scheduler.runDue();
+  expect(await row()).toMatchObject({ status: "succeeded", notifies_end: false });
+  expect(worker.count(NOTIFICATION) + worker.count(/^listen/)).toBe(0);
+});
+
+it("a caller in the worker's process is told, even if its Job was too locked to flag", async () => {
+  const { schema, admin, worker, id, row } = await setUp();
+  const locker = await admin.connect();
+  onTestFinished(() => locker.release(true));
+  await locker.query(`begin; select from ${schema}.jobs for update`);
+  stopPolls();
+  const waiting = worker.scheduler.waitFor(id);
+  await until(() => worker.count(/^listen \w+_news/) === 1 && worker.count(READ) >= 4);
+  await sleep(50);
+  expect(await row()).toMatchObject({ notifies_end: false });
+  await locker.query("rollback");
+  await worker.scheduler.runDue();
+  expect(await waiting).toMatchObject({ result: 1 });
+});
+
+it("more ends than fit into one notification all arrive", async () => {
+  const { newProcess, worker } = await setUp();
+  const jobs = await worker.scheduler.enqueueMany(Array(300).fill({ work: "job" }));
+  const caller = newProcess();
+  stopPolls();
+  const waiting = Promise.all(jobs.map(({ id }) => caller.scheduler.waitFor(id)));
+  await until(() => caller.count(/^listen \w+_news/) === 1);
+  await worker.scheduler.runDue({ concurrency: 300 });
+  expect(await waiting).toHaveLength(300);
+});
+
+it("a caller returns its connection after its last wait, and uses it again", async () => {
+  const { newProcess, worker } = await setUp(() => sleep(10));
+  await worker.scheduler.start();
+  const { scheduler, pool, counts, count } = newProcess();
+  for (let round = 0; round < 3; round += 1) {
+    for (let i = 0; i < 5; i += 1) {
+      await scheduler.waitFor((await scheduler.enqueue({ work: "job" })).id);
+    }
+    await until(() => pool.idleCount === pool.totalCount);
+  }
+  expect(counts.connections).toBe(pool.totalCount);
+  expect(count(/^listen mesh_probe/)).toBeLessThan(3);
+  const clients = await Promise.all(Array.from({ length: pool.totalCount }, () => pool.connect()));
+  for (const client of clients) {
+    const { rows } = await client.query({ text: "select pg_listening_channels()" });
+    expect([rows, client.listenerCount("notification")]).toEqual([[], 0]);
+    client.release();
+  }
+});
+
+it("a caller gives its connection to an application that needs the whole pool", async () => {
+  const { newProcess, worker, id } = await setUp();
+  const { scheduler, pool, count } = newProcess({ max: 2 });
+  const waiting = scheduler.waitFor(id);
+  await until(() => count(/^listen \w+_news/) === 1);
+  for (const client of await Promise.all([pool.connect(), pool.connect()])) client.release();
+  await worker.scheduler.runDue();
+  expect(await waiting).toMatchObject({ result: 1 });
+});
+
+type Setup = Awaited<ReturnType<typeof setUp>>;
+
+const WITHOUT_NOTIFICATIONS: Record<string, (setup: Setup) => Promise<pg.PoolConfig>> = {
+  "a pool of one client": async () => ({ max: 1 }),
+  "read-only transactions": async () => ({ options: "-c default_transaction_read_only=on" }),
+  async "a role that may not write"({ schema, admin }) {
+    await admin.query(`create role ${schema}; ${grantsSql({ schema, role: schema })}
+      revoke insert, update, delete on all tables in schema ${schema} from ${schema}`);
+    return { options: `-c role=${schema}` };
+  },
+  async "a transaction pooler"() {
+    const pooler = await startPgBouncer(serverUrl);
+    onTestFinished(pooler.stop);
+    return { connectionString: pooler.url };
+  },
+};
+
+it.each(Object.entries(WITHOUT_NOTIFICATIONS))("with %s, a caller polls", async (_, configure) => {
+  const setup = await setUp();
+  const { scheduler, count, counts } = setup.newProcess(await configure(setup));
+  const waiting = scheduler.waitFor(setup.id);
+  await until(() => count(READ) >= 6);
+  await setup.worker.scheduler.runDue();
+  expect(await waiting).toMatchObject({ result: 1 });
+  expect(setup.warnings).toEqual([]);
+  expect(counts.connections).toBeLessThan(4);
+});
+
+it("a poll finds an end whose notification was lost", async () => {
+  const { newProcess, worker, id, schema, admin } = await setUp();
+  const caller = newProcess();
+  const waiting = caller.scheduler.waitFor(id);
+  await until(() => caller.count(/^listen \w+_news/) === 1);
+  await admin.query(`update ${schema}.jobs set notifies_end = false`);
+  await worker.scheduler.runDue();
+  expect(await waiting).toMatchObject({ result: 1 });
+  expect(worker.count(NOTIFICATION)).toBe(0);
+});
