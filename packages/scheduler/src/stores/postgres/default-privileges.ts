@@ -8,7 +8,7 @@ import type { PooledSessions } from "./pooled-sessions.ts";
 
 /**
  * The other roles that can reach the Jobs through default privileges. $1 is the schema, $2 its
- * tables and views, and $3 the functions that run with their owner's rights.
+ * tables and views, and $3 the functions that run with their owner's rights, both as JSON arrays.
  *
  * A role counts if it has a privilege on one of these, that object's owner has a default privilege
  * for it, and it may use the schema. So a role that has only the grants of `grantsSql` does not,
@@ -17,10 +17,11 @@ import type { PooledSessions } from "./pooled-sessions.ts";
 const INSPECTION = `
   with objects (kind, owner, acl) as (
     select 'r', relowner, relacl from pg_class
-      where oid = any(array(select to_regclass(unnest($2::text[]))::oid)) and not relrowsecurity
+      where oid = any(array(select to_regclass(json_array_elements_text($2))::oid))
+        and not relrowsecurity
     union all
     select 'f', proowner, proacl from pg_proc
-      where oid = any(array(select to_regprocedure(unnest($3::text[]))::oid)))
+      where oid = any(array(select to_regprocedure(json_array_elements_text($3))::oid)))
   select string_agg(distinct case granted.grantee when 0 then 'public'
       else granted.grantee::regrole::text end, ', ') as roles
   from objects o
@@ -48,8 +49,9 @@ export async function exposureWarning(
   const declared = migrations.flatMap(({ tables = [], views = [] }) => [...tables, ...views]);
   const tables = [...new Set([migrationsTable, ...declared])].map(qualified);
   const functions = PUBLIC_CALLS.map(qualified);
+  const values = [schema, JSON.stringify(tables), JSON.stringify(functions)];
   const [{ roles } = {}] = await sessions
-    .withSession(({ execBare }) => execBare(INSPECTION, [schema, tables, functions]))
+    .withSession(({ execBare }) => execBare(INSPECTION, values))
     // Ignore other errors: a restricted role, or a PostgreSQL-compatible server, may be unable to
     // read these catalogs and still run Jobs.
     .catch((error): readonly Row[] => {
