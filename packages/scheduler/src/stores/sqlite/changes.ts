@@ -12,13 +12,13 @@ import { select } from "../sql/builder.ts";
 import { jobStatements } from "../sql/job-statements.ts";
 import { SQLITE_DIALECT } from "./dialect.ts";
 
-const POLL_MS = { afterWrite: 10, awake: 50, asleep: 1_000 };
 /**
- * After `watch` polls without a change, a file watcher on the write-ahead log starts. After `sleep`
- * such polls, polling slows down. The gap lets a poll find a commit that was written just before
- * the watcher started.
+ * The delays before a poll. A write is not visible until it is synced, so the delay doubles from
+ * `afterWrite` to `awake`. `afterChange` limits how often a busy file wakes the listeners.
  */
-const QUIET_POLLS = { watch: 2, sleep: 10 };
+const POLL_MS = { afterWrite: 1, afterChange: 10, awake: 50, asleep: 1_000 };
+/** Polling slows down once a watched log has not been written for this long. */
+const QUIET_MS = 500;
 
 /** How many timed pauses are watched, the latest to end first. A claim finds any others. */
 const WATCHED_PAUSES = 100;
@@ -101,21 +101,19 @@ interface Polling {
 }
 
 /**
- * Polls often while the write-ahead log is being written, and rarely while a file watcher reports
- * no writes. If the watcher misses a commit, as on some mounts, polling stays frequent.
+ * Polls soon after a file watcher reports a write to the write-ahead log, and rarely while it
+ * reports none. If the watcher misses a commit, as on some mounts, polling stays frequent.
  */
 export function pollNearWrites({ poll, watch, after }: Polling): () => void {
-  let quietPolls = 0;
+  let quietMs = 0;
   let canWatch = true;
   let isStopped = false;
   let unwatch: (() => void) | undefined;
   let clearTimer: (() => void) | undefined;
-  const isAsleep = (): boolean =>
-    canWatch && unwatch !== undefined && quietPolls >= QUIET_POLLS.sleep;
-  // Returns to frequent polls. The watcher stops, because on a busy log it would fire for every
-  // page.
+  const isAsleep = (): boolean => canWatch && unwatch !== undefined && quietMs >= QUIET_MS;
+  // The watcher stops until the next poll, because on a busy log it would fire for every page.
   const wake = (): void => {
-    quietPolls = 0;
+    quietMs = 0;
     unwatch?.();
     unwatch = undefined;
   };
@@ -123,23 +121,25 @@ export function pollNearWrites({ poll, watch, after }: Polling): () => void {
     clearTimer?.();
     clearTimer = after(ms, async () => {
       clearTimer = undefined;
+      const wasAsleep = isAsleep();
+      unwatch ??= watch(onWrite);
       const result = await poll();
       if (isStopped) return;
-      if (result === "same") quietPolls += 1;
+      if (result === "same") quietMs += ms;
       // The watcher has missed a commit. It is left running, because its event may only be late.
-      else if (result === "changed" && isAsleep()) canWatch = false;
+      else if (result === "changed" && wasAsleep && isAsleep()) canWatch = false;
       else wake();
-      if (canWatch && quietPolls === QUIET_POLLS.watch) unwatch = watch(onWrite);
-      pollIn(isAsleep() ? POLL_MS.asleep : POLL_MS.awake);
+      if (result === "changed") pollIn(POLL_MS.afterChange);
+      else if (result === "unknown") pollIn(POLL_MS.awake);
+      else pollIn(isAsleep() ? POLL_MS.asleep : Math.min(quietMs, POLL_MS.awake));
     });
   };
   const onWrite = (): void => {
-    const hasLongWait = isAsleep() && clearTimer !== undefined;
     canWatch = true;
     wake();
-    if (hasLongWait) pollIn(POLL_MS.afterWrite);
+    if (clearTimer !== undefined) pollIn(POLL_MS.afterWrite);
   };
-  pollIn(POLL_MS.awake);
+  pollIn(POLL_MS.afterWrite);
   return () => {
     isStopped = true;
     clearTimer?.();

@@ -61,8 +61,30 @@ describe("polling a SQLite file", () => {
     },
   );
 
+  it("a commit is seen soon after its sync, however recent the last one is", async () => {
+    const { state, commit } = pollFile({ syncMs: 1 });
+    for (let quietMs = 11; quietMs < 700; quietMs += 7) {
+      await pass(quietMs);
+      commit();
+      await pass(2);
+      expect(state.seen, `after ${quietMs} ms`).toBe(state.version);
+    }
+  });
+
+  it("a busy file is read at most 100 times a second", async () => {
+    const { state, commit } = pollFile({ syncMs: 0 });
+    for (let ms = 0; ms < 1_000; ms += 1) {
+      commit();
+      await pass(1);
+    }
+    expect(state.polls).toBeGreaterThan(90);
+    expect(state.polls).toBeLessThanOrEqual(101);
+  });
+
   it("without a watcher, polls stay frequent", async () => {
     const { state } = pollFile({ watcher: "absent" });
+    await pass(1_000);
+    state.polls = 0;
     await pass(5_000);
     expect(state.polls).toBe(100);
   });
@@ -111,5 +133,5 @@ it.runIf(process.platform === "linux")("a commit wakes a store that polls rarely
   topics.length = 0;
   connectionTo(file).exec("update mesh_jobs set version = version + 1");
   await waitUntil(() => topics.includes("jobs"));
-  expect(hasTimer(10)).toBe(true);
+  expect(hasTimer(1)).toBe(true);
 });
