@@ -131,7 +131,8 @@ async function findFrom(
   if (holders.length > end) return { records, skip: end };
   if (hasHolders && isUnfinished) return { records };
 
-  const selection = hasHolders ? finishedOf(all) : all;
+  const keyed = unique === undefined ? all : withKey(all, filter);
+  const selection = hasHolders ? finishedOf(keyed) : keyed;
   let { after } = start;
   let skip = Math.max(0, start.skip - holders.length);
   for (let reads = 0; reads < maxReads; reads += 1) {
@@ -178,14 +179,28 @@ export async function findJobs(
   const holders = isFirstPage ? await findHolders(runtime, query, selection) : [];
   if (status === "pending" || status === "running") return { records: [...holders] };
   const rest = { ...query, limit: Math.max(0, limit - holders.length) };
-  const { records, next } = await scanJobs(runtime, rest, finishedOf(selection), options);
+  const { records, next } = await scanJobs(
+    runtime,
+    rest,
+    finishedOf(withKey(selection, query)),
+    options,
+  );
   return { records: [...holders, ...records], next };
 }
+
+/** The same selection, for which the store skips the Jobs that lack the filter's unique key. */
+const withKey = ({ scan, matches }: Selection, filter: JobsFilter): Selection => ({
+  scan: { ...scan, uniqueKey: uniqueKeyOf(filter) },
+  matches,
+});
 
 const finishedOf = ({ scan, matches }: Selection): Selection => ({
   scan,
   matches: (job) => isTerminalJob(job.status as JobStatus) && matches(job),
 });
+
+const uniqueKeyOf = (filter: JobsFilter): string =>
+  flowColumns(namespaceOf(filter), {}, filter)?.uniqueKey ?? "";
 
 /** The selected Jobs that hold the filter's unique key: at most one for each handler. */
 async function findHolders(
@@ -194,7 +209,7 @@ async function findHolders(
   { scan, matches }: Selection,
 ): Promise<readonly JobRecord[]> {
   const namespace = namespaceOf(filter);
-  const { uniqueKey = "" } = flowColumns(namespace, {}, filter) ?? {};
+  const uniqueKey = uniqueKeyOf(filter);
   const works = filter.work ? [filter.work] : Object.keys(await countJobs(store, namespace));
   const keys = works.map((work) => ({ work, uniqueKey }));
   if (keys.length === 0) return [];

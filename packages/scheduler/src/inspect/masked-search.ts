@@ -20,7 +20,7 @@ export async function scanMasked(
   redactor: Redactor,
   query: JobScan,
 ): Promise<ScannedJobs> {
-  const { hint, ...unsearched } = query;
+  const { hint, uniqueKey: _, ...unsearched } = query;
   const { limit } = query;
   const hasHint = ({ id, spec, history = "" }: JobRecord): boolean =>
     (id + spec + history).toLowerCase().includes(hint ?? "");

@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
-import { isStateError } from "@mesh/jobs";
+import { isStateError, isTerminalJob, type JobStatus } from "@mesh/jobs";
 import type { BulkStep } from "@mesh/views";
-import type { DashboardFilter, JobsFilter, ResolvedFilter } from "../inspect/filter.ts";
+import type { DashboardFilter, JobsFilter, ResolvedFilter, Selection } from "../inspect/filter.ts";
 import { formatCursor, parseCursor, selectionOf } from "../inspect/filter.ts";
 import { findJobs } from "../inspect/list.ts";
 import { resolveFilter } from "../inspect/queue-names.ts";
@@ -13,7 +13,7 @@ import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { loadableBatches } from "../stores/batches.ts";
 import { hasFailed } from "../stores/child-summaries.ts";
-import { isCutBySize, type JobPosition, type JobScan } from "../stores/listing.ts";
+import { isCutBySize, type JobPosition, type JobScan, type JobTrait } from "../stores/listing.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { promotionIn, withoutStepWaits } from "./promote.ts";
 import { planRetries, reloadJobs, retryJobs } from "./retry.ts";
@@ -49,19 +49,22 @@ type SparedJob = Pick<JobRecord, "namespace" | "id" | "version">;
 
 export async function retryMatching(runtime: Runtime, given: BulkFilter): Promise<number> {
   const filter = await resolveFilter(runtime, { ...given, status: "failed" } as const);
-  return changeMatching(runtime, filter, "asc", retrying(runtime, filter));
+  return changeMatching(runtime, filter, "retry", retrying(runtime, filter));
 }
 
 export async function promoteMatching(runtime: Runtime, given: BulkFilter): Promise<number> {
   const filter = await resolveFilter(runtime, { ...given, status: "pending" } as const);
-  return changeMatching(runtime, filter, "asc", promoting(runtime, filter));
+  // A due Job cannot be promoted, so a dry run must not count it.
+  if (filter.dryRun && filter.isDue) return 0;
+  const counted = filter.dryRun ? { ...filter, isDue: false } : filter;
+  return changeMatching(runtime, counted, "promote", promoting(runtime, filter));
 }
 
 export async function deleteMatching(runtime: Runtime, given: BulkFilter): Promise<number> {
   const filter = await resolveFilter(runtime, given);
   const spared = new Map<string, SparedJob>();
   const remove = deletingInParts(runtime, filter, spared);
-  let count = await changeMatching(runtime, filter, "asc", remove);
+  let count = await changeMatching(runtime, filter, "delete", remove);
   // A child with its parent's creation time may have come in an earlier batch than the parent.
   for (let before = 0; count > before && spared.size > 0;) {
     before = count;
@@ -86,7 +89,7 @@ export async function cancelMatching(runtime: Runtime, given: BulkFilter): Promi
     count += await changeMatching(
       runtime,
       { ...filter, status },
-      "desc",
+      "cancel",
       cancelling(runtime, filter),
     );
   }
@@ -102,6 +105,25 @@ const CHANGES = {
   delete: deletingInParts,
 };
 
+/** Jobs run again in their original order, and no cancellation lets another Job start. */
+const orderOf = (verb: BulkVerb): JobScan["order"] => (verb === "cancel" ? "desc" : "asc");
+
+/** A change can skip only a Job that has one of these traits, or that cannot be read. */
+const EXCEPTIONS: Readonly<Record<BulkVerb, readonly JobTrait[]>> = {
+  retry: ["claimed", "keyed", "run", "child"],
+  cancel: [],
+  promote: ["claimed", "unqueued", "snoozed"],
+  // The deletion of a failed parent frees its children.
+  delete: ["claimed", "child", "failedParent", "failedDependency"],
+};
+
+/** Whether a store tests all of the filter, so that it can count the Jobs that match. */
+function isIndexed(filter: ResolvedFilter): boolean {
+  const { status, search, unique, error, waiting, failure, since, until } = filter;
+  const failureTime = status === "failed" ? (since ?? until) : undefined;
+  return (search ?? unique ?? error ?? waiting ?? failure ?? failureTime) === undefined;
+}
+
 /**
  * Changes one batch of Jobs. The caller keeps the cursor, so it can show progress and stop, and any
  * replica can serve the next step.
@@ -113,9 +135,8 @@ export async function bulkStep(
     BulkFilter & { readonly asOf: Instant; readonly cursor?: string | undefined },
 ): Promise<BulkStep> {
   const query = await resolveFilter(runtime, { ...given, searchesRow: true });
-  const { status, dryRun, cursor, search, unique, error, waiting, since, until } = query;
-  // Jobs run again in their original order, and no cancellation lets another Job start.
-  const order = verb === "cancel" ? "desc" : "asc";
+  const { status, dryRun, cursor } = query;
+  const order = orderOf(verb);
   const examples: JobKey[] = [];
   const onFound = (records: readonly JobRecord[]): void => {
     const first = records.slice(0, EXAMPLES - examples.length);
@@ -127,19 +148,11 @@ export async function bulkStep(
     cursor: next && formatCursor(next),
     asOf: new Date(query.asOf).toISOString(),
   });
-  const isIndexed =
-    (search ??
-      unique ??
-      error ??
-      waiting ??
-      query.failure ??
-      query.works ??
-      query.isDue ??
-      (status === "failed" ? (since ?? until) : undefined)) === undefined;
+  const isTallied = isIndexed(query) && (query.works ?? query.isDue) === undefined;
   // A count by status cannot tell which Jobs are not due yet, or which others still need.
   const mayBeNeeded = status === "failed" || status === "cancelled";
   const skipsSome = verb === "promote" || (verb === "delete" && mayBeNeeded);
-  if (dryRun && isIndexed && !skipsSome) {
+  if (dryRun && isTallied && !skipsSome) {
     const after = cursor === undefined ? undefined : parseCursor(cursor);
     const { scan } = selectionOf(runtime, query);
     const { counts, next } = await runtime.store.manage.tally({ ...scan, order, after });
@@ -160,15 +173,18 @@ export async function bulkStep(
 /** Visits each Job at most once and none newer than the newest at the start, so it always ends. */
 async function changeMatching(
   runtime: Runtime,
-  filter: ResolvedFilter,
-  order: JobScan["order"],
+  filter: ResolvedFilter & BulkFilter,
+  verb: BulkVerb,
   change: Change,
 ): Promise<number> {
-  const { scan } = selectionOf(runtime, filter);
+  const { scan, matches } = selectionOf(runtime, filter);
   const last = { ...scan, hint: undefined, order: "desc", limit: 1 } as const;
   const [newest] = (await runtime.store.manage.scan(last)).records;
   if (newest === undefined) return 0;
-  const bounds = { order, createdUntil: newest.createdAt, isBulk: true };
+  const bounds = { order: orderOf(verb), createdUntil: newest.createdAt, isBulk: true };
+  if (filter.dryRun && isIndexed(filter)) {
+    return countChanges(runtime.store, { ...scan, ...bounds }, { verb, matches, change });
+  }
   // Nobody sees these Jobs first, so a search for "test" must not take the tenant "contest-hub".
   const query = { ...filter, needsWholeGroup: true };
   let limit = BATCH;
@@ -181,6 +197,48 @@ async function changeMatching(
     count += await change(page.records);
     after = page.next;
   } while (after !== undefined);
+  return count;
+}
+
+interface DryRun extends Pick<Selection, "matches"> {
+  readonly verb: BulkVerb;
+  readonly change: Change;
+}
+
+/**
+ * A dry run that the store counts, a bounded range of Jobs at a time. Only the Jobs that the change
+ * may skip are read, and decided as in a real run.
+ */
+async function countChanges(
+  { manage }: InternalStore,
+  scan: Omit<JobScan, "limit">,
+  { verb, matches, change }: DryRun,
+): Promise<number> {
+  const traits = EXCEPTIONS[verb];
+  const applies = (status: string): boolean =>
+    verb !== "delete" || isTerminalJob(status as JobStatus);
+  let count = 0;
+  let start: JobPosition | undefined;
+  do {
+    const { counts, next: end } = await manage.tally({ ...scan, after: start });
+    let unread = sumOf(Object.entries(counts), ([status, own]) => (applies(status) ? own : 0));
+    let after = start;
+    let limit = BATCH;
+    for (let hasMore = traits.length > 0 && unread > 0; hasMore;) {
+      // `matches` tests the due time, for which a store may sort its whole queue at each page.
+      const page = await manage.scan({ ...scan, due: undefined, traits, after, end, limit });
+      const exceptions = page.records.filter((job) => applies(job.status) && matches(job));
+      unread -= exceptions.length;
+      count += await change(exceptions);
+      const isCut = isCutBySize(page.records);
+      hasMore = isCut || page.records.length === limit;
+      limit = isCut ? page.records.length : BATCH;
+      after = page.next;
+    }
+    // Jobs may have changed between the two reads.
+    count += Math.max(0, unread);
+    start = end;
+  } while (start !== undefined);
   return count;
 }
 

@@ -144,7 +144,7 @@ export interface ManageStore {
   /** Reads a page of the matching Jobs, ordered by `JobPosition`. */
   scan(query: JobScan): Promise<ScannedJobs>;
   /** Counts a bounded number of Jobs by status. `next` is set if it has reached that bound. */
-  tally(query: Omit<JobScan, "hint" | "limit">): Promise<{
+  tally(query: Omit<JobScan, "hint" | "uniqueKey" | "traits" | "limit">): Promise<{
     readonly counts: Partial<Record<JobStatus, number>>;
     readonly next?: JobPosition | undefined;
   }>;
@@ -175,9 +175,13 @@ export interface JobScan {
    * Search text in lowercase ASCII. The store may omit Jobs whose id, spec and history all lack it.
    */
   readonly hint?: string | undefined;
+  /** The store may omit the Jobs that have another stored unique key, or none. */
+  readonly uniqueKey?: string | undefined;
+  /** The store may omit the Jobs that have none of these traits. */
+  readonly traits?: readonly JobTrait[] | undefined;
   readonly order: "asc" | "desc";
   readonly after?: JobPosition | undefined;
-  /** Where a search for `hint` ends, in place of the store's own bound: the `next` of `tally`. */
+  /** Where the scan ends, in place of the store's own bound on a search: the `next` of `tally`. */
   readonly end?: JobPosition | undefined;
   readonly limit: number;
   /** Only the Jobs of these handlers. */
@@ -190,6 +194,28 @@ export interface JobScan {
    */
   readonly isBulk?: boolean | undefined;
 }
+
+/** What a database can tell about a Job without parsing it, and a bulk change must look into. */
+export type JobTrait =
+  /** A worker has it, even if it has ended. */
+  | "claimed"
+  /** It has no due time. */
+  | "unqueued"
+  /** One of its attempts may have been suspended. */
+  | "snoozed"
+  /** It has a unique or debounce key. */
+  | "keyed"
+  /** It is a schedule's run. */
+  | "run"
+  | "child"
+  /** It has failed or was cancelled, and has children. */
+  | "failedParent"
+  /** It has failed, and is a dependency of another Job. */
+  | "failedDependency";
+
+/** Whether the scan has a condition that no index covers, so that a store must bound its read. */
+export const isSearch = ({ hint, uniqueKey }: Partial<JobScan>): boolean =>
+  (hint ?? uniqueKey) !== undefined;
 
 export interface ScannedJobs {
   readonly records: readonly JobRecord[];

@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import type { JobsQuery } from "../../src/index.ts";
+import { lookupContract } from "../contracts/lookups.ts";
 import { pagingContract } from "../contracts/paging.ts";
 import { serviceOn } from "../support/dashboard.ts";
 import { intercept } from "../support/intercept.ts";
@@ -38,3 +39,4 @@ it.each([{ order: "oldest" }, { offset: 1 }, { includeProgress: true }])(
     expect((await send("GET", "job-list", { [name]: String(value) })).status).toBe(400);
   },
 );
+lookupContract("SQLite", meteredSqlite);

@@ -195,14 +195,31 @@ export function listStatements({ table, rows, forEachRow, outcomeHold }: SqlDial
 // `listSchedules` and `listRuns` omit the filters that are not given. With `$1 is null or …`
 // instead, a prepared statement could not use the filter's index.
 
-function listSchedules({ table }: SqlDialect, filter: ScheduleFilter): Statement {
-  const state = filter.isRemoved ? "s.deleted_at is not null" : "s.deleted_at is null";
+function listSchedules({ table, among }: SqlDialect, filter: ScheduleFilter): Statement {
+  const { namespace, name, declaredName, isRemoved } = filter;
+  // Both indexes have the namespace before the name, so the lookup of one key tries each namespace.
+  const seeks =
+    namespace === undefined && name !== undefined && declaredName !== undefined && !isRemoved;
+  const ofNames: Parameters<typeof where>[1] = seeks
+    ? [
+        [
+          `s.uid ${among(uidsOfName(table("schedules")))}`,
+          declaredName,
+          declaredName,
+          name,
+          declaredName,
+        ],
+      ]
+    : [
+        ["s.namespace = ?", namespace],
+        ["s.name = ?", name],
+        ["coalesce(s.declared_name, s.name) = ?", declaredName],
+      ];
+  const state = isRemoved ? "s.deleted_at is not null" : "s.deleted_at is null";
   const conditions = where(filter.hasProblem ? `${state} and s.problem is not null` : state, [
     ["s.uid = ?", filter.uid],
     ["s.waits_for_run and s.wake_at <= ?", filter.waitingUntil],
-    ["s.namespace = ?", filter.namespace],
-    ["s.name = ?", filter.name],
-    ["coalesce(s.declared_name, s.name) = ?", filter.declaredName],
+    ...ofNames,
     ["(s.namespace, s.name) > (?, ?)", filter.after?.namespace, filter.after?.name],
   ]);
   const values = [...conditions.values, filter.limit];
@@ -212,6 +229,26 @@ function listSchedules({ table }: SqlDialect, filter: ScheduleFilter): Statement
     order by s.namespace, s.name
     limit $${values.length}`;
   return [text, values];
+}
+
+/**
+ * A query for the uids of the schedules with a name, which seeks it in each namespace that has its
+ * declared name. The third parameter is the name, and the others are the declared name.
+ */
+function uidsOfName(schedules: string): string {
+  const firstAfter = (namespace: string): string => `(select n.namespace from ${schedules} n
+    where coalesce(n.declared_name, n.name) = ? and n.namespace > ${namespace}
+      and n.deleted_at is null
+    order by n.namespace, n.name
+    limit 1)`;
+  return `with recursive found (namespace) as (
+      select ${firstAfter("''")}
+      union all
+      select ${firstAfter("found.namespace")} from found where found.namespace is not null)
+    select (select k.uid from ${schedules} k
+      where k.namespace = found.namespace and k.name = ? and k.deleted_at is null
+        and coalesce(k.declared_name, k.name) = ?)
+    from found`;
 }
 
 function listRuns({ table }: SqlDialect, filter: RunFilter): Statement {

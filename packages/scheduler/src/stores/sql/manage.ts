@@ -5,9 +5,11 @@ import type { Statement } from "../database.ts";
 import {
   isCutBySize,
   isInScan,
+  isSearch,
   type JobFilter,
   type JobPosition,
   type JobScan,
+  type JobTrait,
   LARGE_BYTES,
   type ManageStore,
   type StatusCount,
@@ -23,7 +25,7 @@ import {
 } from "./large-jobs.ts";
 import { where } from "./lists.ts";
 
-/** The most Jobs that one scan of a text search reads, because no index covers such a search. */
+/** The most Jobs that one scan for a text or a key reads, because no index covers such a search. */
 const SEARCHED_JOBS = 20_000;
 
 export function sqlManage(database: SqlDatabase): ManageStore {
@@ -48,7 +50,7 @@ export function sqlManage(database: SqlDatabase): ManageStore {
     async scan(query) {
       if (await database.listing.isKnownEmpty?.(exec, query)) return { records: [] };
       const source = await sourceOf(database, query);
-      const needsEnd = query.hint !== undefined && query.end === undefined;
+      const needsEnd = isSearch(query) && query.end === undefined;
       const [row] = needsEnd ? await exec(...endOfSearch(source, query)) : [query.end];
       const end = row as JobPosition | undefined;
       let records: readonly JobRecord[] = [];
@@ -145,7 +147,7 @@ function listJobs(source: Source, query: JobScan, end: JobPosition | undefined):
 /** The position of the last Job that a search reads; no row if fewer Jobs are left. */
 function endOfSearch(source: Source, query: JobScan): Statement {
   const page = { columns: `created_at as "createdAt", id, namespace`, offset: SEARCHED_JOBS - 1 };
-  return selectInOrder(source, { ...query, hint: undefined, limit: 1 }, page);
+  return selectInOrder(source, { ...query, hint: undefined, uniqueKey: undefined, limit: 1 }, page);
 }
 
 /**
@@ -194,7 +196,9 @@ function conditionsOf(source: Source, query: JobScan, end: JobPosition | undefin
     ? `octet_length(spec) + coalesce(octet_length(history), 0) > ${LARGE_BYTES}`
     : `octet_length(spec) > ${DEFAULT_INPUT_BYTES}`;
   const isDue = "coalesce(due_at <= ? and worker is null, false)";
-  return where(parent ? "true" : indexPredicate(source, query), [
+  const predicate = parent ? "true" : indexPredicate(source, query);
+  const traits = query.traits?.map((trait) => traitConditions(source)[trait]).join(" or ");
+  return where(traits ? `${predicate} and (${traits})` : predicate, [
     // This condition must come first, because the subquery in `source.jobs` may read `works` as $1.
     [
       `work ${source.among(`select value from ${source.jsonValues("?")}`)}`,
@@ -208,6 +212,8 @@ function conditionsOf(source: Source, query: JobScan, end: JobPosition | undefin
     ["work = ?", query.work],
     ["status = ?", query.status],
     ["group_key = ?", query.groupKey],
+    // The concatenation rules out `jobs_unique`, which has no order by creation time.
+    ["unique_key || '' = ?", query.uniqueKey],
     // Merge the filter and the cursor into one bound per side, because SQLite seeks by only one.
     ["created_at >= ?", tightest(Math.max, query.createdSince, oldest?.createdAt)],
     ["created_at <= ?", tightest(Math.min, query.createdUntil, newest?.createdAt)],
@@ -220,4 +226,27 @@ function conditionsOf(source: Source, query: JobScan, end: JobPosition | undefin
       hint,
     ],
   ]);
+}
+
+/**
+ * The SQL condition of each trait. The scanned table has no alias, so the subqueries rename their
+ * own columns, which leaves `namespace` and `id` to that table.
+ */
+function traitConditions({ table, indexedBy, strpos }: Source): Record<JobTrait, string> {
+  const isNamedBy = (column: string, from: string): string => `(select true
+    from (select namespace as its_namespace, ${column} as its_id from ${from}) other
+    where its_namespace = namespace and its_id = id
+    limit 1)`;
+  const children = `${table("jobs")} ${indexedBy("jobs_children")} where parent_id is not null`;
+  const edges = `${table("dependencies")} ${indexedBy("dependencies_after")}`;
+  return {
+    claimed: "lease_expires_at is not null or remote_state is not null",
+    unqueued: "due_at is null",
+    snoozed: `${strpos}(history, '"snoozedAt"') > 0`,
+    keyed: "coalesce(unique_key, debounce_key) is not null",
+    run: "schedule_uid is not null",
+    child: "parent_id is not null",
+    failedParent: `status in ('failed', 'cancelled') and ${isNamedBy("parent_id", children)}`,
+    failedDependency: `status = 'failed' and ${isNamedBy("after_id", edges)}`,
+  };
 }

@@ -1,3 +1,4 @@
+import { isSearch } from "../listing.ts";
 import type { CensusSql, Listing, SqlDialect } from "../sql/dialect.ts";
 import { ONE_ROW } from "./statement.ts";
 
@@ -39,14 +40,15 @@ const LISTING: Listing = {
 
   statusPredicate: () => "true",
 
-  jobs(_, { groupKey, status, work, works, namespace, hint, order }, conditions, count) {
+  jobs(_, query, conditions, count) {
+    const { groupKey, status, work, works, namespace, order } = query;
     if (groupKey) return `mesh_jobs j indexed by mesh_jobs_by_group ${conditions}`;
     if ((status ?? work ?? works ?? namespace) === undefined)
       return `mesh_jobs j indexed by mesh_jobs_newest ${conditions}`;
     const byKind = `${KINDS}
       cross join mesh_jobs j indexed by mesh_jobs_by_status using (status, work, namespace)`;
-    // A text search needs no bound on the creation time here, because its conditions have one.
-    if (hint !== undefined) return `${byKind} ${conditions}`;
+    // A search needs no bound on the creation time here, because its conditions have one.
+    if (isSearch(query)) return `${byKind} ${conditions}`;
     // Finds the creation time at which the page ends. With an order by that indexed column alone,
     // SQLite stops reading each index range once it has enough rows.
     const last = `(select created_at from ${byKind} ${conditions}
