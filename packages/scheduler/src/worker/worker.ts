@@ -138,8 +138,9 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   const prefetch = createPrefetch(worker);
   const exchanger = createExchanger(worker, prefetch);
   const presence = presenceOf(runtime.store, worker);
+  // The first claim waits for this heartbeat, so the pruning is left to the next one.
   const listed = presence
-    .beat()
+    .beat(options.leaseMs, false)
     .catch(() => undefined)
     .then(() => {
       worker.isListed = true;

@@ -89,11 +89,14 @@ export interface Watcher {
   close(): void;
 }
 
+/** Shared by the regions outside steps, of which every execution has two. It stays empty. */
+const NO_BLOCKERS: Region["blockers"] = /* @__PURE__ */ new Map();
+
 export const newRegion = (graph: Graph, isStep: boolean): Region => ({
   graph,
   isStep,
   isDetailed: !isStep,
-  blockers: new Map(),
+  blockers: isStep ? new Map() : NO_BLOCKERS,
 });
 
 export function newNode(

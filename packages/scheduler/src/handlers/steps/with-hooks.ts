@@ -152,7 +152,8 @@ function startWatching(graph: HookedGraph): true {
 
 function stopWatching(graph: HookedGraph): void {
   graph.isOpen = false;
-  graph.pending.clear();
+  // Clearing allocates a new table, also for an empty map.
+  if (graph.pending.size > 0) graph.pending.clear();
   if (!openGraphs.delete(graph) || openGraphs.size > 0) return;
   stopHooks?.();
   after();
