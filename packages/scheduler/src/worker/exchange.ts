@@ -48,6 +48,11 @@ export interface Exchanger {
   stop(): Promise<void>;
 }
 
+interface SentPlan extends Plan {
+  /** The exchanges that must have ended before the Jobs of this one start. They never reject. */
+  readonly earlier: readonly Promise<void>[];
+}
+
 export function createExchanger(worker: WorkerState, prefetch: Prefetch): Exchanger {
   const { runtime, clock, queues } = worker;
   const pending: PendingWrite[] = [];
@@ -65,7 +70,12 @@ export function createExchanger(worker: WorkerState, prefetch: Prefetch): Exchan
     for (const { reject } of waiters.splice(0)) reject(error);
   };
   const launch = (plan: Plan): void => {
-    const done = exchange(worker, prefetch, plan)
+    // Reserved Jobs wait for the results that were sent before their claim. Otherwise a crash
+    // could repeat more finished Jobs than the worker may reserve.
+    const storing =
+      plan.ahead > 0 ? [...inFlight].filter(({ plan }) => plan.asks.length === 0) : [];
+    const earlier = storing.map(({ done }) => done);
+    const done = exchange(worker, prefetch, { ...plan, earlier })
       .then(() => noteSuccess(runtime, inFlight), onFailure)
       .finally(() => {
         inFlight.delete(sent);
@@ -177,7 +187,7 @@ function changeQueues(
  * Sends one round trip to the store, tells each write whether it was stored, and starts the claimed
  * Jobs. Rejects if the store fails.
  */
-async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Promise<void> {
+async function exchange(worker: WorkerState, prefetch: Prefetch, plan: SentPlan): Promise<void> {
   const { runtime, clock, pauseMark } = worker;
   const { asks } = plan;
   const sentAt = runtime.store.now();
@@ -264,7 +274,7 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
  * Calls the store's exchange. Returns undefined if the store rejected the data of a write, which
  * must not be treated as an outage.
  */
-async function send(worker: WorkerState, plan: Plan): Promise<ExchangeResult | undefined> {
+async function send(worker: WorkerState, plan: SentPlan): Promise<ExchangeResult | undefined> {
   const { runtime, clock, leaseMs } = worker;
   const { store } = runtime;
   const { writes, asks } = plan;
@@ -290,6 +300,7 @@ async function send(worker: WorkerState, plan: Plan): Promise<ExchangeResult | u
       keepsReservations: followsOutage(worker),
       startsAtOnce: worker.isManual,
     });
+    for (const done of plan.earlier) await done;
     const tookMs = clock.elapsed() - began;
     if (tookMs > leaseMs / 3) worker.outageAt = clock.elapsed();
     if (asks.length > 0) recordExchange(worker.pace, tookMs);

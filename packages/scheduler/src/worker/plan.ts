@@ -33,6 +33,11 @@ const BACKLOG_CLAIMS = 3;
 export const LONE_RESULTS_MS = 10;
 /** This many pending results are sent at once, without waiting for a claim or a delay. */
 const MANY_RESULTS = 400;
+/**
+ * This many results get an exchange of their own, so that the database stores them and claims at
+ * the same time. For fewer, the second statement costs about as much time as it saves.
+ */
+const PARALLEL_RESULTS = 100;
 /** An exchange claims for at most this many more backlogged queues than there are free slots. */
 const MAX_BACKLOGS = 8;
 /** How much of the prefetch target must be missing before more is reserved. */
@@ -82,6 +87,8 @@ interface Claim {
   readonly aheadBytes: number;
 }
 
+const NO_CLAIM: Claim = { asks: [], slots: 0, ahead: 0, aheadBytes: 0 };
+
 /** What one exchange (a round trip to the store) claims and writes. */
 export interface Plan extends Claim {
   readonly writes: readonly PendingWrite[];
@@ -119,8 +126,19 @@ export function nextPlan(situation: Situation): Decision | undefined {
   const writes = situation.pending.length + sumOf(released, countSuccessors);
   const isSent = claim.asks.length > 0 || maySendAlone(situation, writes);
   const writeCount = isSent ? Math.min(writes, MAX_WRITES) : 0;
-  return { claim, writeCount, released, contenders, withheld };
+  // If the writes go alone, the next decision finds none left, and sends the claim.
+  const isParallel = writeCount >= PARALLEL_RESULTS && mayRunBesideWrites(situation, claim);
+  return { claim: isParallel ? NO_CLAIM : claim, writeCount, released, contenders, withheld };
 }
+
+/**
+ * Whether the claim needs nothing that the writes free, neither a slot nor room under a limit, and
+ * there is a place in flight for each of them.
+ */
+const mayRunBesideWrites = ({ inFlight, maxInFlight }: Situation, claim: Claim): boolean =>
+  inFlight.length + 2 <= maxInFlight &&
+  claim.ahead > 0 &&
+  claim.asks.every(({ queue, mayReserve }) => mayReserve && !queue.report?.isLimited);
 
 /**
  * Whether to send results in an exchange that claims nothing. Such exchanges never take all the

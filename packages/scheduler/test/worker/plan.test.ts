@@ -6,7 +6,7 @@ import type { Queue } from "../../src/worker/queues.ts";
 
 const NOW = 1_000;
 
-type QueueFacts = Partial<Pick<QueueReport, "state" | "prefetch">> &
+type QueueFacts = Partial<Pick<QueueReport, "state" | "prefetch" | "isLimited">> &
   Partial<Pick<Queue, "running" | "reserved" | "asked" | "fullClaims" | "reportedAt">> & {
     readonly successors?: number;
     readonly restsUntil?: number;
@@ -23,7 +23,7 @@ function queue(name: string, facts: QueueFacts = {}): Queue {
     asked: 0,
     fullClaims: state === "backlog" ? 1 : 0,
     reportedAt: NOW,
-    report: { name, state, prefetch } as QueueReport,
+    report: { name, state, prefetch, isLimited: facts.isLimited } as QueueReport,
     successors: { jobs, awaiting: undefined, slots: 0, restsUntil },
     ...rest,
   } as Queue;
@@ -97,6 +97,8 @@ const NOTHING = {
 
 const woken = queue("a", { state: "waiting" });
 const reservedFor = queue("a");
+const refill = { due: [queue("a")], target: 50, pending: ends(100) };
+const refilled = { asks: ["a: reserve"], ahead: 50, writeCount: 100 };
 const rows: Record<string, readonly [Facts, Partial<typeof NOTHING>]> = {
   "an idle worker sends nothing": [{ busy: 0 }, {}],
   "due queues share the free slots, and results go with the claim": [
@@ -198,6 +200,28 @@ const rows: Record<string, readonly [Facts, Partial<typeof NOTHING>]> = {
   "lasting room makes a probed queue a contender": [
     { due: [limited("slow", { state: "backlog", reportedAt: NOW - 50, fullClaims: 3 })] },
     { asks: ["slow: probe"], contenders: ["slow"] },
+  ],
+
+  "100 results go ahead of a claim that only reserves": [refill, { writeCount: 100 }],
+  "that claim does not wait for them": [
+    { ...refill, pending: [], inFlight: [sent()] },
+    { ...refilled, writeCount: 0 },
+  ],
+  "fewer go with the claim": [
+    { ...refill, pending: ends(99) },
+    { ...refilled, writeCount: 99 },
+  ],
+  "results go with a claim that needs their room under a limit": [
+    { ...refill, due: [queue("a", { isLimited: true })] },
+    refilled,
+  ],
+  "results go with a claim that leases Jobs for their slots": [
+    { ...refill, busy: 8, due: [queue("a"), queue("slow", { state: "waiting" })] },
+    { ...refilled, asks: ["slow: lease", "a: reserve"], slots: 2 },
+  ],
+  "results go with the claim if the store has one writer": [
+    { ...refill, maxInFlight: 1 },
+    refilled,
   ],
 
   "at most 1000 results go out at once": [{ pending: ends(1_001) }, { writeCount: 1_000 }],

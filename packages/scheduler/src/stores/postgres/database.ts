@@ -23,7 +23,12 @@ import { checkMigrated, migrateWithin, migrateWithRetries, runMigration } from "
 import { quoteIfReserved } from "./names.ts";
 import { notifications } from "./notifications.ts";
 import { type PostgresPool, sizeOf, timeoutsOf } from "./pool.ts";
-import { lockRetryMs, type PooledSessions, pooledSessions } from "./pooled-sessions.ts";
+import {
+  lockRetryMs,
+  type PooledSessions,
+  pooledSessions,
+  sessionLimit,
+} from "./pooled-sessions.ts";
 import { awaitStandby } from "./replication.ts";
 import type { Session } from "./session.ts";
 import { statistics } from "./statistics.ts";
@@ -124,7 +129,7 @@ export function postgresDatabase(
       if (topics.length > 0) await database.sendAll(exec, [], topics).catch(() => undefined);
     },
     now: clock.now,
-    writers: 2,
+    writers: Math.min(2, sessionLimit(pool)),
     exec,
     execAll: (...given) => sessions.withSession(({ execAll }) => execAll(...given)),
     urgent: heartbeats(pool, schema, listenerOf(listen), sessions),

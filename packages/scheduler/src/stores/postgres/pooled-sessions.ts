@@ -70,6 +70,10 @@ const LOCK_POLL_MS = 1_000;
 const RACE_ATTEMPTS = 10;
 const READ_ONLY_MS = 10_000;
 
+/** How many calls run at the same time, apart from an urgent one. */
+export const sessionLimit = (pool: PostgresPool): number =>
+  Math.max(1, Math.floor(sizeOf(pool) / 2));
+
 /** How long a call keeps retrying after lock timeouts. */
 export const lockRetryMs = (pool: PostgresPool): number => (timeoutsOf(pool).responseMs * 2) / 3;
 
@@ -84,7 +88,7 @@ export function pooledSessions(
   onReadOnly = ignore,
 ): PooledSessions {
   const usage = sharedOn<Usage>(pool, "usage.1", () => ({
-    limit: limiter(Math.max(1, Math.floor(sizeOf(pool) / 2))),
+    limit: limiter(sessionLimit(pool)),
     urgentLimit: limiter(1),
     canPrepare: true,
     readOnlyUntil: 0,
