@@ -18,6 +18,11 @@ export const POLL_SHIFT_MS = 900;
 const UPKEEP_SLOTS = 11;
 const UPKEEP_SHIFT_MS = UPKEEP_SLOTS * POLL_SHIFT_MS;
 const MEMBERSHIP_MS = 1.5 * UPKEEP_SHIFT_MS;
+/**
+ * How long a new worker postpones its upkeep, unless a Job has started. Those passes would
+ * otherwise take the pool's clients, and open more, while the first Job is enqueued and claimed.
+ */
+const START_MS = 100;
 /** How long Jobs wait for their worker's announcement, which an outage or a full pool delays. */
 export const LEAVE_MS = 200;
 
@@ -45,6 +50,8 @@ export interface Rotation {
    * `isOnlyOnDuty`, a later time that the pass returns is also left to the worker of that shift.
    */
   startUpkeep(pass: Pass, options?: { readonly isOnlyOnDuty: boolean }): Loop;
+  /** Returns a pass that waits for the end of this worker's start, as those of `startUpkeep` do. */
+  afterStart(pass: Pass): Pass;
   stop(): Promise<void>;
 }
 
@@ -55,6 +62,7 @@ interface RotationOptions {
   readonly clock: Clock;
   readonly channel: PeerChannel | undefined;
   works(): readonly string[];
+  hasStartedJob(): boolean;
   /** Looks for the Jobs that the previous member has left. */
   takeOver(): void;
 }
@@ -167,6 +175,11 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
   const scheduleTick = (): void => {
     cancelTick = clock.after((slot() + 1) * POLL_SHIFT_MS - now(), beginSlot);
   };
+  const upkeepFrom = channel === undefined ? -Infinity : clock.elapsed() + START_MS;
+  const afterStart: Rotation["afterStart"] = (pass) => async () => {
+    const leftMs = upkeepFrom - clock.elapsed();
+    return leftMs > 0 && !options.hasStartedJob() ? now() + Math.ceil(leftMs) : pass();
+  };
 
   const unlisten = channel?.listen(receive);
   if (channel !== undefined) scheduleTick();
@@ -184,13 +197,14 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
       update(options?.isCaughtUp);
     },
     leaving: () => leaving,
+    afterStart,
     startUpkeep(pass, { isOnlyOnDuty } = { isOnlyOnDuty: false }) {
       if (channel === undefined) return startLoop(runtime, pass, clock);
       const onDuty: Pass = async () => {
         const at = (await pass()) ?? Infinity;
         return at <= now() || (isOnUpkeepDuty() && at < now() + UPKEEP_SHIFT_MS) ? at : undefined;
       };
-      const loop = startLoop(runtime, isOnlyOnDuty ? onDuty : pass, clock, Infinity);
+      const loop = startLoop(runtime, afterStart(isOnlyOnDuty ? onDuty : pass), clock, Infinity);
       upkeep.add(loop);
       return loop;
     },

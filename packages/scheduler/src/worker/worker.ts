@@ -84,6 +84,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     clock,
     channel: options.isNotified ? runtime.store.peers : undefined,
     works: () => worker.works,
+    hasStartedJob: () => worker.countStarted > 0,
     takeOver: pollQueues,
   });
   rotation.onPoll(pollQueues);
@@ -148,7 +149,11 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     });
   const beat = (): Promise<Instant> =>
     presence.beat(currentLeaseMs(worker), rotation.isOnUpkeepDuty());
-  const beats = startLoop(runtime, () => listed.then(beat), clock);
+  const beats = startLoop(
+    runtime,
+    rotation.afterStart(() => listed.then(beat)),
+    clock,
+  );
   const rollups = startFlushing(runtime);
   // Reclaims run one at a time. A reclaim skips locked rows, so `idle` could otherwise miss the
   // Jobs that the background reclaim is writing.

@@ -89,26 +89,26 @@ function inspection(schema: string, indexes: readonly Index[]): string {
 }
 
 async function repair(exec: Exec, schema: string): Promise<void> {
-  const behind = await exec(`${advanceSequences(quoteName(schema))} ${INDEX_ORDER}`, []);
+  const [jobs, counts] = [`${quoteName(schema)}.jobs`, `${quoteName(schema)}.job_counts`];
   // Only the sequence of `jobs` must be advanced, because no other decides the order of execution.
-  if (behind.some(({ owner, value }) => owner === "jobs" && value === null)) {
+  // The counts are checked for plausibility: with triggers disabled, `jobs` can be emptied or
+  // loaded without updating them.
+  const [row] = await exec(
+    `select (select bool_or(owner = 'jobs' and value is null)
+          from (${advanceSequences(quoteName(schema))} offset 0) behind) as is_stuck,
+        coalesce(min(count) < 0, false) or coalesce(sum(count) > 0, false)
+          <> ((select true from ${jobs} order by created_at desc limit 1) is not null) as is_wrong
+      from (select sum(count) as count from ${counts} group by namespace, work, status) sums
+      ${INDEX_ORDER}`,
+    [],
+  );
+  if (row?.is_stuck) {
     const reason =
       `the sequence ${schema}.jobs_seq_seq is behind its table, as after logical replication, ` +
       "and this role may not advance it";
     const help = "run the result of grantsSql({ schema, role }) as the owner of the tables";
     throw new StoreError("permissionDenied", reason, help);
   }
-  // Check that the counts are plausible: with triggers disabled, `jobs` can be emptied or loaded
-  // without updating them.
-  const [jobs, counts] = [`${quoteName(schema)}.jobs`, `${quoteName(schema)}.job_counts`];
-  const [row] = await exec(
-    `select coalesce(min(count) < 0, false)
-        or coalesce(sum(count) > 0, false)
-          <> ((select true from ${jobs} order by created_at desc limit 1) is not null) as is_wrong
-      from (select sum(count) as count from ${counts} group by namespace, work, status) sums
-      ${INDEX_ORDER}`,
-    [],
-  );
   // Any delete on `job_counts`, even of no rows, fires a trigger that recounts the Jobs.
   if (row?.is_wrong) await exec(`delete from ${counts} where false`, []);
 }

@@ -31,7 +31,7 @@ export type BuildDecision =
 const START_SECONDS = 5;
 
 /** Whether a migration has left deferred work. */
-export async function hasDeferredWork(exec: Exec, set: WithLargeTable): Promise<boolean> {
+async function hasDeferredWork(exec: Exec, set: WithLargeTable): Promise<boolean> {
   const [row] = await exec(`select ${canFinish(set)} as is_unfinished`, []);
   return row?.is_unfinished === true;
 }

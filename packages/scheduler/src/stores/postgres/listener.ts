@@ -15,7 +15,7 @@ import {
   timeoutsOf,
 } from "./pool.ts";
 import { sessionOn } from "./session.ts";
-import { clearTimer, limiter, setTimer, sleep } from "./waiting.ts";
+import { clearTimer, limiter, nextTick, setTimer, sleep } from "./waiting.ts";
 
 /** A store that waits for notifications. */
 export interface Subscriber {
@@ -173,6 +173,8 @@ function wantsConnection(state: State): boolean {
 
 async function open(state: State): Promise<Reserved | undefined> {
   const { pool, subscribers } = state;
+  // Let a starting worker take the idle client first: its server process has the warm caches.
+  await nextTick();
   const client = await connect(pool).catch((error: Error) => {
     // Warn only the stores with a separate listen pool. The others report the outage through their
     // own calls.

@@ -1,12 +1,13 @@
 import { performance } from "node:perf_hooks";
 import { isCallError, isStoreError, migrationError, StoreError } from "../../errors/errors.ts";
-import type { Exec } from "../database.ts";
+import type { Exec, Row } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { migrate, needsMigration } from "../sql/migrate.ts";
 import { LOCK_TIMEOUT, PERMISSION_DENIED, sqlStateOf } from "./errors.ts";
-import { advance, type BuildDecision, findBlocker, hasDeferredWork } from "./index-builds.ts";
+import { advance, type BuildDecision, findBlocker } from "./index-builds.ts";
 import { OLDER_WORKER, STOP_OLDER_WORKERS } from "./migrations/014-keys.ts";
 import { schedulerMigrations } from "./migrations/list.ts";
+import { canFinish } from "./migrator/deferred.ts";
 import { migrationLock, postgresTarget } from "./migrator/script.ts";
 import type { Timeouts } from "./pool.ts";
 import type { PooledSessions } from "./pooled-sessions.ts";
@@ -55,18 +56,19 @@ export async function migrateWithRetries(
   { warn, isCancelled = () => false }: MigrationOptions,
 ): Promise<void> {
   let hasConnected = false;
-  const check = (session: Session): Promise<boolean> => {
+  const check = (session: Session): Promise<SchemaState> => {
     hasConnected = true;
-    return isIncomplete(session.exec, schema);
+    return readState(session.exec, schema);
   };
   let warnAt = 0;
   for (;;) {
     try {
-      if (await sessions.withSession(check, { retriesLocks: false })) {
+      const state = await sessions.withSession(check, { retriesLocks: false });
+      if (state === "outdated" || state === "unfinished") {
         await withReminder(warn, () => upgrade(sessions, schema, { warn, isCancelled })).catch(
           (error) => explainDenial(schema, error),
         );
-      } else await repair(sessions, schema);
+      } else if (state === "needsRepair") await repair(sessions, schema);
       return;
     } catch (error) {
       if (sqlStateOf(error) !== LOCK_TIMEOUT) {
@@ -125,10 +127,12 @@ export async function migrateWithin(
 
 /** Rejects unless the schema is up to date. It only reads. */
 export async function checkMigrated(exec: Exec, schema: string): Promise<void> {
-  if (!(await isIncomplete(exec, schema))) return;
-  const state = (await hasDeferredWork(exec, schedulerMigrations(schema)))
-    ? "has a migration that is still running or was interrupted"
-    : "is missing, was renamed or needs a migration";
+  const found = await readState(exec, schema);
+  if (found === "current" || found === "needsRepair") return;
+  const state =
+    found === "unfinished"
+      ? "has a migration that is still running or was interrupted"
+      : "is missing, was renamed or needs a migration";
   const reason = `the schema ${schema} ${state}, and migrate is false`;
   const help = "check the database and schema, or run migrate(pool, { schema }) or migrationSql()";
   throw new StoreError("missingTables", reason, help);
@@ -170,12 +174,10 @@ async function upgrade(
   }
 }
 
-/** Runs the schema's `Repair`, if needed, when no migration is pending. An upgrade includes it. */
+/** Runs the schema's `Repair` when no migration is pending. An upgrade includes it. */
 async function repair(sessions: PooledSessions, schema: string): Promise<void> {
   const set = schedulerMigrations(schema);
   if (set.repair === undefined) return;
-  const [row] = await sessions.exec(`select ${set.repair.isNeeded} as is_needed`, []);
-  if (!row?.is_needed) return;
   const text = `do $$ begin perform ${migrationLock(set)}; ${set.repair.statement}; end $$`;
   await withMigrationSession(sessions, ({ exec }) => exec(text, []));
 }
@@ -207,9 +209,27 @@ function withReminder<T>(warn: Warn, body: () => Promise<T>): Promise<T> {
 }
 
 const targetOf = (schema: string) => postgresTarget(schedulerMigrations(schema));
-const isIncomplete = async (exec: Exec, schema: string): Promise<boolean> =>
-  (await needsMigration(targetOf(schema), exec)) ||
-  hasDeferredWork(exec, schedulerMigrations(schema));
+
+type SchemaState = "current" | "needsRepair" | "outdated" | "unfinished";
+
+/** Finds what the schema needs. It takes two statements, because the tables may not exist. */
+async function readState(exec: Exec, schema: string): Promise<SchemaState> {
+  const set = schedulerMigrations(schema);
+  const columns = [
+    `${canFinish(set)} as is_unfinished`,
+    `${set.repair?.isNeeded ?? false} as needs_repair`,
+  ];
+  let facts: Row = {};
+  const target = postgresTarget(set, columns);
+  const isOutdated = await needsMigration(target, async (...statement) => {
+    const rows = await exec(...statement);
+    facts = { ...facts, ...rows[0] };
+    return rows;
+  });
+  if (facts.is_unfinished) return "unfinished";
+  if (isOutdated) return "outdated";
+  return facts.needs_repair ? "needsRepair" : "current";
+}
 
 /**
  * Rethrows the error, with its own help text if the server interrupted the migration. The usual

@@ -74,14 +74,17 @@ export function routines(schema: string): NonNullable<PostgresMigration["routine
   const hasTypes = `to_regtype('${schema}.${versioned("queue_facts")}') is not null`;
   return {
     areCurrent: `${hasTriggers} and ${namesOwnSchema(schema, versioned("exchange"))}`,
-    statements: [
-      `if not (${hasTypes}) then\n${render(TYPES, schema)}end if`,
-      `if not (${hasTriggers}) then\n${installPublicCalls(schema)};\nend if`,
-      `if not (${hasTriggers}) then\n${dropTriggers(schema)};\n${render(TRIGGERS, schema)}end if`,
-      ...REMOVED_FUNCTIONS.map((name) => dropUnusedFunction(schema, name)),
-      `begin\n${render(CALLED, schema)}end`,
-      grantToWriters(schema),
-    ],
+    // Rendered on demand, because a store that opens a migrated schema needs only `areCurrent`.
+    get statements() {
+      return [
+        `if not (${hasTypes}) then\n${render(TYPES, schema)}end if`,
+        `if not (${hasTriggers}) then\n${installPublicCalls(schema)};\nend if`,
+        `if not (${hasTriggers}) then\n${dropTriggers(schema)};\n${render(TRIGGERS, schema)}end if`,
+        ...REMOVED_FUNCTIONS.map((name) => dropUnusedFunction(schema, name)),
+        `begin\n${render(CALLED, schema)}end`,
+        grantToWriters(schema),
+      ];
+    },
   };
 }
 

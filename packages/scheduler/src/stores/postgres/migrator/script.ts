@@ -79,9 +79,13 @@ export interface PostgresMigrations {
 
 /**
  * The `MigrationTarget` for these migrations. It applies the missing steps, but does their deferred
- * index builds and backfills only if the large table is still small.
+ * index builds and backfills only if the large table is still small. `columns` are
+ * selected along with the applied step, to save the caller a round trip.
  */
-export function postgresTarget(set: PostgresMigrations): MigrationTarget {
+export function postgresTarget(
+  set: PostgresMigrations,
+  columns: readonly string[] = [],
+): MigrationTarget {
   const latestMigration = set.migrations.length;
   return {
     latestMigration,
@@ -92,7 +96,7 @@ export function postgresTarget(set: PostgresMigrations): MigrationTarget {
       const stale = set.migrations.flatMap(({ routines }, i) =>
         routines === undefined ? [] : `case when not (${routines.areCurrent}) then ${i} end`,
       );
-      const [row] = yield `select ${lastApplied(set)} as step,
+      const [row] = yield `select ${[...columns, lastApplied(set)].join(", ")} as step,
         least(${[latestMigration, ...stale].join(", ")}) as current_step`;
       const applied = Number(row?.step);
       return applied > latestMigration
