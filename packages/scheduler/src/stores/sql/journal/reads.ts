@@ -141,9 +141,11 @@ function readStatements(dialect: SqlDialect) {
           as value
       from known
       left join ${data} d on ${inJournal} and (d.${seq} > $5 or not is_known)
-      order by d.${seq}`,
+      order by d.${seq}
+      ${INDEX_ORDER}`,
 
-    outcome: `select value from ${data} d where ${ofJob} and kind = 'outcome' and name = $4`,
+    outcome: `select value from ${data} d where ${ofJob} and kind = 'outcome' and name = $4
+      ${INDEX_ORDER}`,
 
     /**
      * Finds the oldest unread message for each name in the JSON array $4. In the name of an entry,
@@ -159,7 +161,8 @@ function readStatements(dialect: SqlDialect) {
         where ${ofJob} and d.kind = 'message' and d.value <> ''
           and ${messageName} in (select awaited.value from ${jsonValues("$4")} awaited)) unread
       where place = 1
-      order by seq`,
+      order by seq
+      ${INDEX_ORDER}`,
 
     progress: `select i."call" as "call",
         coalesce(${anyChild("running")}, ${anyChild("pending")}) as unfinished,

@@ -8,6 +8,7 @@ import type { Columns, Results, Row, Statement } from "../../database.ts";
 import type { EntryWrite, JobDataEntry, JobDataStore } from "../../job-data.ts";
 import { worksOf } from "../../notifications.ts";
 import { entryNameOf, type WaitStore } from "../../waits.ts";
+import { INDEX_ORDER } from "../builder.ts";
 import type { SqlDatabase, SqlDialect } from "../dialect.ts";
 import { flowStatements } from "../flow-statements.ts";
 import { JOB_KEY, keyRows } from "../job-rows.ts";
@@ -160,7 +161,8 @@ function writeStatements({ table, rows, rowLock, isRowLocked = "false" }: SqlDia
     /** Empties the message whose entry has the name $5. */
     markRead: `update ${data} set value = ''
       where namespace = $1 and id = $2 and created_at = $3 and kind = 'message' and name = $5
-        and (select true from ${jobs} where ${isUnchanged})`,
+        and (select true from ${jobs} where ${isUnchanged})
+      ${INDEX_ORDER}`,
 
     /**
      * An SQL condition: the parent $2 to $5 is unchanged, and has no entry of the kind $6 and the
@@ -169,6 +171,6 @@ function writeStatements({ table, rows, rowLock, isRowLocked = "false" }: SqlDia
     isNewCall,
 
     /** Returns a row if that condition holds. $1 is true, and takes the place of the children. */
-    checkNewCall: `select 1 as "isNew" where $1 and ${isNewCall}`,
+    checkNewCall: `select 1 as "isNew" where $1 and ${isNewCall} ${INDEX_ORDER}`,
   };
 }
