@@ -30,7 +30,7 @@ describe("a migration that fails", () => {
     ["PostgreSQL 9.6.24", "PostgreSQL 9.6.24 on x86_64-pc-linux-gnu", /^do /],
     ["CockroachDB", "CockroachDB CCL v23.1.11 (x86_64-pc-linux-gnu, go1.19.10)", /^do /],
     ["YugabyteDB", YUGABYTE, /^do /],
-    ["Aurora DSQL", "PostgreSQL 16", /^begin /],
+    ["Aurora DSQL", "PostgreSQL 16", /to_regclass/],
   ])("names %s", async (name, version, refused) => {
     const { schema, newPool, newScheduler } = await serverWith(version, refused);
     const error = {
