@@ -1,6 +1,6 @@
 // The names under which the calls of a handler, such as steps and waits, are stored.
 
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 
 /** The characters of a name and key that the stored name repeats, to be read by people. */
 export const LABEL_LENGTH = 160;
@@ -10,8 +10,8 @@ export function storedName(
   kind: "key" | "due" | "race" | "error" | "tries",
   ...parts: readonly string[]
 ): string {
-  const hash = createHash("sha256").update(JSON.stringify(parts)).digest("base64url");
-  return `${labelOf(parts.join(" "))} (${kind} ${hash.slice(0, 16)})`;
+  const digest = hash("sha256", JSON.stringify(parts), "base64url");
+  return `${labelOf(parts.join(" "))} (${kind} ${digest.slice(0, 16)})`;
 }
 
 export const labelOf = (text: string): string =>

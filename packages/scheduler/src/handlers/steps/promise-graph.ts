@@ -64,6 +64,8 @@ export interface Graph {
   readonly hasHooks?: true;
   /** False if promises were not tracked for a part of this execution, so some may be missing. */
   readonly isComplete: boolean;
+  /** Whether the graph is complete, and no allowance can end its tracking. */
+  staysComplete?: boolean;
   readonly pending: Map<Node, Promise<unknown> | undefined>;
   /** The combinators that have settled before all of their members. */
   readonly decided: Node[];

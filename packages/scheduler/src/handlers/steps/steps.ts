@@ -104,7 +104,7 @@ export function createSteps(execution: Execution, endAsSnoozed: () => void): Ste
   const issue = (create: () => Operation): Promise<never> => {
     if (execution.handlerStatus === "succeeded") warn(execution, "stepNotAwaited", AFTER_RETURN);
     // A function that the handler does not await may have lost a race, which only hooks can tell.
-    if (mayNeedHooks(state) && !isInHandler()) {
+    if (mayNeedHooks(state) && !watcher.graph.staysComplete && !isInHandler()) {
       watcher.open();
       if (!watcher.graph.isComplete) suspend(state);
     }

@@ -116,6 +116,7 @@ export function watchWithHooks(allowance: Allowance): Watcher | undefined {
     currentRegion,
     open() {
       allowance.promises = Infinity;
+      graph.staysComplete = graph.isComplete;
       return !isClosed && !graph.isOpen && startWatching(graph);
     },
     add(operation, promise: Tagged) {

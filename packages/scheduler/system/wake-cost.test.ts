@@ -1,0 +1,132 @@
+// What a started scheduler sends to wake a Job, and that it needs no timer and no other process.
+
+import type pg from "pg";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { createScheduler, type HandlerContext } from "../src/index.ts";
+import { systemClock } from "../src/runtime/clock.ts";
+import { interceptAll } from "../test/support/intercept.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
+import { waitUntil } from "../test/support/time.ts";
+import { postgresFixture } from "./postgres-fixture.ts";
+
+const DAY = { timeoutSeconds: 86_400 };
+
+type Work = Record<string, (context: HandlerContext) => unknown>;
+
+/** A scheduler whose pool counts round trips. `before` sees each call of its store. */
+function setUp(work: Work, before?: (method: string) => void) {
+  const { newPool, schema } = postgresFixture();
+  const pool = newPool();
+  const sent = { count: 0 };
+  pool.on("connect", (client) => {
+    const query = client.query.bind(client);
+    const counted = (config: pg.QueryConfig, ...rest: []) => {
+      sent.count += 1;
+      return query(config, ...rest);
+    };
+    Object.assign(client, { query: counted });
+  });
+  const store = interceptAll(postgresStore(pool, { schema }), (method, proceed) => {
+    before?.(method);
+    return proceed();
+  });
+  const scheduler = createScheduler({ store, work, onEvent() {} });
+  onTestFinished(() => scheduler.stop({ drainSeconds: 0 }));
+  const connect = (own: Work = {}) => {
+    const otherStore = postgresStore(newPool(), { schema });
+    const other = createScheduler({ store: otherStore, work: own, onEvent() {} });
+    onTestFinished(() => other.stop({ drainSeconds: 0 }));
+    return other;
+  };
+  return { scheduler, store, sent, connect };
+}
+
+const chainOf = (length: number) =>
+  Array.from({ length }, (_, i) => ({
+    work: "a",
+    id: `link-${i}`,
+    ...(i > 0 && { after: [`link-${i - 1}`] }),
+  }));
+
+it("a link of after costs at most 8 statements, and waits for no timer", async () => {
+  const done = Promise.withResolvers<void>();
+  const { scheduler, sent } = setUp({ a: ({ id }) => id === "link-49" && done.resolve() });
+  await scheduler.start();
+  const timers = vi.spyOn(systemClock, "after").mockReturnValue(() => {});
+  onTestFinished(() => timers.mockRestore());
+  const before = sent.count;
+  await scheduler.enqueueMany(chainOf(50));
+  await done.promise;
+  timers.mockRestore();
+  expect((sent.count - before) / 50).toBeLessThanOrEqual(8);
+});
+
+it.each([10, 60])("a turn with one child costs at most 18 statements, of %d", async (turns) => {
+  const marks: number[] = [];
+  const { scheduler, sent } = setUp({
+    leaf: () => void marks.push(sent.count),
+    async a({ children }) {
+      for (let i = 0; i <= turns; i += 1) await children("c", [{ work: "leaf" }], { key: `${i}` });
+    },
+  });
+  await scheduler.start();
+  await scheduler.waitFor((await scheduler.enqueue({ work: "a" })).id);
+  expect(((marks.at(-1) as number) - (marks[0] as number)) / turns).toBeLessThanOrEqual(18);
+});
+
+it("a message costs at most 15 statements", async () => {
+  let waits = 0;
+  const { scheduler, sent } = setUp(
+    {
+      async a({ receive }) {
+        for (let i = 0; ; i += 1) await receive("m", { ...DAY, key: `${i}` });
+      },
+    },
+    (method) => {
+      if (method === "wakes.checks") waits += 1;
+    },
+  );
+  await scheduler.start();
+  const { id } = await scheduler.enqueue({ work: "a" });
+  const costs: number[] = [];
+  for (let i = 0; i < 21; i += 1) {
+    const [before, seen] = [sent.count, waits];
+    await scheduler.send(id, "m", i);
+    await waitUntil(() => waits > seen);
+    costs.push(sent.count - before);
+  }
+  expect(costs.sort((a, b) => a - b)[10]).toBeLessThanOrEqual(15);
+});
+
+it("send makes a waiting Job due, although no worker runs", async () => {
+  const { scheduler, store, connect } = setUp({ a: ({ receive }) => receive("m", DAY) });
+  const { id } = await scheduler.enqueue({ work: "a" });
+  await scheduler.runDue();
+  const isDue = async () => {
+    const [job] = await store.loadJobs([{ namespace: "default", id }]);
+    return (job?.dueAt as number) <= store.now();
+  };
+  const sender = connect();
+  await sender.send(id, "other", 1);
+  expect(await isDue()).toBe(false);
+  await sender.send(id, "m", 1);
+  expect(await isDue()).toBe(true);
+});
+
+it("another worker unblocks a dependent if the one that ended its dependency cannot", async () => {
+  const gate = Promise.withResolvers<void>();
+  let isBroken = false;
+  const { scheduler, store, connect } = setUp({ a: () => gate.promise }, (method) => {
+    if (isBroken && method.startsWith("wakes.")) throw new Error("broken");
+  });
+  const other = connect({ b: () => "ran" });
+  await Promise.all([scheduler.start(), other.start()]);
+  await other.enqueueMany([
+    { work: "a", id: "first" },
+    { work: "b", id: "second", after: ["first"] },
+  ]);
+  await waitUntil(async () => !(await store.wakes.pending()).hasEdges);
+  isBroken = true;
+  gate.resolve();
+  expect((await other.waitFor("second", { timeoutSeconds: 5 })).result).toBe("ran");
+});
