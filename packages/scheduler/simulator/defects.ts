@@ -77,13 +77,9 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
     "await store.listOldRuns(left, share)",
     "[]",
   ),
-  "child-wakes-no-parent": inScheduler("jobs/notices", "calls.length === 0", "true"),
-  "message-wakes-no-job": inScheduler(
-    "jobs/notices",
-    "await waits.oldestUnread(job, name)",
-    "false",
-  ),
-  "children-outlive-parent": inScheduler("jobs/notices", 'cause === "ended"', "false"),
+  "child-wakes-no-parent": inScheduler("jobs/notices", 'wait.kind === "children"', "false"),
+  "message-wakes-no-job": inScheduler("model/waits", "names.includes(wait.name)", "false"),
+  "children-outlive-parent": inScheduler("jobs/notices", 'withCause("ended")', "[]"),
   "child-outcome-is-lost": inScheduler(
     "handlers/steps/children",
     "if (child !== undefined) return outcomeOf(child, bytes);",
@@ -127,8 +123,8 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
   },
   "parent-wakes-late": inScheduler(
     "jobs/notices",
-    "wakeUps.push(wakeUp(job, now))",
-    "wakeUps.push(await new Promise((end) => setTimeout(end, 5_000, wakeUp(job, now))))",
+    "  const withMail =",
+    "if (wakeUps[0]) await new Promise((end) => setTimeout(end, 5_000));\nconst withMail =",
   ),
   "idle-worker-polls-often": inScheduler(
     "worker/queues",

@@ -105,6 +105,9 @@ export function connect(server: InternalStore, process: Process, options: LinkOp
     ...calls,
     peers: channel && peersOn(channel),
     onWarning: () => () => {},
+    // All processes share one store, which cannot tell who wrote. Without listeners it notifies
+    // all.
+    wakes: { ...calls.wakes, onWork: () => () => {} },
     async open() {
       await send(async () => undefined, "open");
       openStores += 1;

@@ -11,7 +11,8 @@ import type { Runtime } from "../runtime/context.ts";
 import { unlockedOf } from "../stores/batches.ts";
 import { MAX_LIST_BYTES } from "../stores/listing.ts";
 import type { InternalStore } from "../stores/store.ts";
-import type { Dependent, JobCheck, Notice, ParentCall, PendingWork } from "../stores/wakes.ts";
+import type { ParentCall } from "../stores/waits.ts";
+import type { Dependent, JobCheck, Notice, PendingWork } from "../stores/wakes.ts";
 import { decideBlocked } from "./blocked-jobs.ts";
 import { readJobs } from "./maintenance.ts";
 import { loadUnreserved, sendEvents } from "./transitions.ts";
@@ -98,7 +99,7 @@ function reportBlocked({ store, emit }: Runtime, job: JobRecord, afterId: string
  * because the handler may have work to do before its next wait.
  */
 async function findReady(
-  { wakes }: InternalStore,
+  { waits }: InternalStore,
   jobs: readonly Pick<StoredCheck, "record" | "unreadNames" | "mayHaveUnfinishedChildren">[],
   now: number,
 ): Promise<readonly JobRecord[]> {
@@ -111,7 +112,7 @@ async function findReady(
     return ready.has(record) ? [] : calls.map((wait) => ({ ...wait, namespace, id, record }));
   });
   const nameOf = (one: ParentCall): string => `${keyText(one)}\n${one.call}`;
-  const progress = undecided.length > 0 ? await wakes.progress(undecided.map(callOf)) : [];
+  const progress = undecided.length > 0 ? await waits.progress(undecided.map(callOf)) : [];
   const facts = new Map(progress.map((one) => [nameOf(one), one]));
   for (const wait of undecided) {
     const decision = decideChildren(facts.get(nameOf(wait)) as ChildrenFacts, wait.onFailure);

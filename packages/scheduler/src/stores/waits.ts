@@ -37,6 +37,20 @@ export interface AwaitedFacts {
   readonly children: ReadonlyMap<string, ChildSummaries>;
 }
 
+/** One `children` call of the Job with this key. */
+export interface ParentCall extends JobKey {
+  readonly call: string;
+}
+
+export interface CallProgress extends ParentCall, ChildrenFacts {}
+
+export const callsOf = ({ namespace, id }: JobKey, calls: Iterable<string>): ParentCall[] =>
+  Array.from(calls, (call) => ({ namespace, id, call }));
+
+/** The progress of one parent's calls, by call. */
+export const byCall = (progress: readonly CallProgress[]): AwaitedFacts["progress"] =>
+  new Map(progress.map((one) => [one.call, one]));
+
 /** An entry of the kind `step`, or the `outcome` of a call, whose value is null if it is large. */
 export type JournalRow =
   | (JobDataEntry & { readonly kind: "step" })
@@ -98,10 +112,10 @@ export interface WaitStore {
     children: readonly JobRecord[],
   ): Promise<boolean | JobRecord>;
   /**
-   * For each of a parent's `children` calls, whether any child is unfinished and whether any has
+   * For each of the calls, whether any child is unfinished and whether any has
    * failed. The cost does not depend on the number of children.
    */
-  progress(parent: JobKey, calls: readonly string[]): Promise<ReadonlyMap<string, ChildrenFacts>>;
+  progress(calls: readonly ParentCall[]): Promise<readonly CallProgress[]>;
   /**
    * The children of one call, in any order. Results are omitted if their total exceeds `maxBytes`.
    */

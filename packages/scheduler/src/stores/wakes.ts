@@ -1,4 +1,3 @@
-import type { ChildrenFacts } from "@mesh/jobs/internal";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 import type { Edge, EdgeState } from "./job-data.ts";
 
@@ -47,11 +46,6 @@ export interface Dependent extends FoundJob {
   readonly edges: readonly EdgeState[];
 }
 
-/** One `children` call of the Job with this key. */
-export interface ParentCall extends JobKey {
-  readonly call: string;
-}
-
 /**
  * A dependency edge to delete. If its Job is still blocked, the edge is deleted only if the Job has
  * this creation time and version, for which the edge was found to be unnecessary.
@@ -88,8 +82,6 @@ export interface WakeStore {
   settle(
     limit: number,
   ): Promise<{ readonly dependents: readonly Dependent[]; readonly hasChanged: boolean }>;
-  /** The state of each call's children, at a cost that does not depend on their number. */
-  progress(calls: readonly ParentCall[]): Promise<readonly (ParentCall & ChildrenFacts)[]>;
   /** Stores the change atomically, and notifies the workers of the Jobs that have become due. */
   commit(change: WakeChange): Promise<WakeResult>;
   /**

@@ -15,6 +15,7 @@ import { type Created, operationName, type Position } from "../../model/journal-
 import { decodeOutcome } from "../../model/values.ts";
 import { NO_TIMEOUT } from "../../model/waits.ts";
 import { type ChildSummary, hasFailed } from "../../stores/child-summaries.ts";
+import { byCall, callsOf } from "../../stores/waits.ts";
 import { anyValue, check } from "../../validation/input.ts";
 import { asPermanent, fatal } from "../execution/errors.ts";
 import { type Execution, stateOf, type Unmet } from "../execution/execution.ts";
@@ -59,7 +60,7 @@ export function childWaitsOf(execution: Execution): ChildWaits {
   const open = new Set<string>();
   const read = () =>
     duringOutage(execution, () =>
-      execution.runtime.store.waits.progress(execution.record, [...open]),
+      execution.runtime.store.waits.progress(callsOf(execution.record, open)).then(byCall),
     );
   const current = perPoll(read);
   const progress: ChildWaits["progress"] = async (poll, call) =>

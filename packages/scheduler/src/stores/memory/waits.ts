@@ -13,6 +13,9 @@ import {
 import type { InternalStore } from "../store.ts";
 import {
   awaitedNamesOf,
+  byCall,
+  type CallProgress,
+  callsOf,
   deadlineNameOf,
   entryNameOf,
   type JournalRow,
@@ -20,6 +23,7 @@ import {
   type Mailbox,
   messagesByName,
   type OldestMessage,
+  type ParentCall,
   unreadMessageOf,
   type WaitStore,
 } from "../waits.ts";
@@ -69,8 +73,8 @@ export function memoryWaits(
       .map((entry, rank) => ({ ...unreadMessageOf(entry), rank, value: entry.value }))
       .filter(({ name, value }) => value !== "" && left.delete(name));
   };
-  const progressOf = (parent: JobKey, calls: readonly string[]) =>
-    new Map(calls.map((call) => [call, jobs.progressOf(parent, call)]));
+  const progressOf = (calls: readonly ParentCall[]): readonly CallProgress[] =>
+    calls.map((one) => ({ ...one, ...jobs.progressOf(one, one.call) }));
   const writeAll = (job: JobRecord, entries: readonly JobDataEntry[]): boolean =>
     entries.every((entry) => writeEntry(tables, job, entry));
   const mailbox: Mailbox = {
@@ -119,7 +123,7 @@ export function memoryWaits(
       const names = awaitedNamesOf(awaited);
       const calls = awaited.flatMap((wait) => (wait.kind === "children" ? wait.call : []));
       const messages = messagesByName(names, oldestOf(job, names));
-      const progress = progressOf(job, calls);
+      const progress = byCall(progressOf(callsOf(job, calls)));
       return { journal, awaited: { messages, progress, children: new Map() } };
     },
     async watch(job, entries) {
@@ -137,7 +141,7 @@ export function memoryWaits(
       notify();
       return true;
     },
-    progress: async (parent, calls) => progressOf(parent, calls),
+    progress: async (calls) => progressOf(calls),
     async children(parent, call, maxBytes) {
       const deleted = deletedOf(parent, deletedChildrenOf(call)).map(rowOfDeleted);
       const all = [...childrenOf(parent, (own) => own === call), ...deleted];

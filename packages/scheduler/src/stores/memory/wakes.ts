@@ -45,7 +45,6 @@ export function memoryWakes(
       );
       return { dependents, hasChanged: false };
     },
-    progress: async (calls) => calls.map((one) => ({ ...one, ...jobs.progressOf(one, one.call) })),
     async commit({ writes = [], notices: spent = [], edges: settled = [] }) {
       const written = writes.length > 0 ? await saveJobs(writes) : [];
       const woken = byKeyText(writes.map(({ before }) => before));

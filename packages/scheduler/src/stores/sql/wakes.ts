@@ -15,7 +15,6 @@ import { LISTED_COLUMNS, readListed } from "./large-jobs.ts";
 /** The most dependency edges that one statement changes, because any number can wait for a Job. */
 const EDGES = 2_000;
 
-const CALL: Columns = [...JOB_KEY, ["call", "call", "text"]];
 const SPENT_NOTICE: Columns = [
   ...JOB_KEY,
   ["token", "token", "text"],
@@ -77,14 +76,6 @@ export function sqlWakes(database: SqlDatabase, { lockEdges }: JobDriver): SqlWa
       }));
       return { dependents, hasChanged: results.some(([first]) => first?.changed !== undefined) };
     },
-    progress: async (items) =>
-      (await exec(sql.progress, [{ columns: CALL, items }])).map((row) => ({
-        namespace: row.namespace as string,
-        id: row.id as string,
-        call: row.call as string,
-        hasUnfinished: row.unfinished !== null,
-        hasFailed: row.failed !== null,
-      })),
     async commit({ writes = [], notices = [], edges = [] }) {
       const woken = byKeyText(writes.map(({ before }) => before));
       const now = database.now();
@@ -138,21 +129,10 @@ export function wakeStatements(dialect: SqlDialect) {
   const { jsonArrayOf, strpos } = dialect;
   const [jobs, data] = [table("jobs"), table("job_data")];
   const [notices, edges] = [table("notices"), table("dependencies")];
-  const child = (parent: { namespace: string; id: string }, condition: string, order: string) =>
-    `(select 1 from ${jobs} c ${indexedBy("jobs_children")}
-      where c.parent_id = ${parent.id} and c.namespace = ${parent.namespace} and ${condition}
-      order by ${order} limit 1)`;
-  const childOfCall = (status: string): string =>
-    child(
-      { namespace: 'i."namespace"', id: 'i."id"' },
-      `c.status = '${status}' and c.parent_call between i."call" and i."call"`,
-      "c.parent_call",
-    );
-  const unfinishedChild = child(
-    { namespace: "k.namespace", id: "k.id" },
-    "c.status between 'pending' and 'running'",
-    "c.status",
-  );
+  const unfinishedChild = `(select 1 from ${jobs} c ${indexedBy("jobs_children")}
+    where c.parent_id = k.id and c.namespace = k.namespace
+      and c.status between 'pending' and 'running'
+    order by c.status limit 1)`;
   const awaitedJob = `${jobs} j where j.namespace = e.namespace and j.id = e.after_id`;
   const newEdges = `(select * from ${edges} d
     where state <> 'watched' and state = 'new' and ${isUnlocked("d.namespace", "d.after_id")}
@@ -181,12 +161,6 @@ export function wakeStatements(dialect: SqlDialect) {
         from (select * from ${notices} n where ${isUnlocked("n.namespace", "n.id")} limit $1) page
         group by namespace, id) k
       ${joinJob}
-      ${INDEX_ORDER}`,
-
-    progress: `select i."namespace" as namespace, i."id" as id, i."call" as "call",
-        coalesce(${childOfCall("running")}, ${childOfCall("pending")}) as unfinished,
-        coalesce(${childOfCall("failed")}, ${childOfCall("cancelled")}) as failed
-      from ${rows(CALL)} i
       ${INDEX_ORDER}`,
 
     markAwaited: `update ${jobs} set is_awaited = true

@@ -1,7 +1,7 @@
 // The reads of a running handler: its journal, its messages, and the state of its children.
 
 import type { JobWaitFor } from "@mesh/jobs";
-import { type JobKey, type JobRecord, keyText } from "../../../model/records.ts";
+import { type JobRecord, keyText } from "../../../model/records.ts";
 import { callPrefixOf } from "../../../model/waits.ts";
 import { hasFailed } from "../../child-summaries.ts";
 import type { Columns, Row, Statement } from "../../database.ts";
@@ -9,8 +9,12 @@ import type { JobDataEntry } from "../../job-data.ts";
 import {
   type AwaitedFacts,
   awaitedNamesOf,
+  byCall,
+  type CallProgress,
+  callsOf,
   messagesByName,
   type OldestMessage,
+  type ParentCall,
   unreadMessageOf,
   type WaitStore,
 } from "../../waits.ts";
@@ -50,9 +54,9 @@ export function journalReadMethods(database: SqlDatabase): Pick<WaitStore, ReadM
     sql.oldestMessages,
     [...identityOf(job), JSON.stringify(names), "\n"],
   ];
-  const readProgress = ({ namespace, id }: JobKey, calls: readonly string[]): Statement => [
+  const readProgress = (items: readonly ParentCall[]): Statement => [
     sql.progress,
-    [{ columns: CALL, items: calls.map((call) => ({ namespace, id, call })) }],
+    [{ columns: CALL, items }],
   ];
   /** The statements that read what the Job was waiting for, and the decoder of their rows. */
   const readAwaited = (job: JobRecord, waits: readonly JobWaitFor[]) => {
@@ -61,14 +65,14 @@ export function journalReadMethods(database: SqlDatabase): Pick<WaitStore, ReadM
     const calls = ofChildren.map(({ call }) => call);
     const small = ofChildren.filter(({ count }) => count <= AHEAD.children).slice(0, AHEAD.calls);
     const messages = names.length > 0 ? readMessages(job, names) : undefined;
-    const progress = calls.length > 0 ? readProgress(job, calls) : undefined;
+    const progress = calls.length > 0 ? readProgress(callsOf(job, calls)) : undefined;
     const lists = small.map(({ call }) => summaries.statementOf(job, call, AHEAD.bytes));
     const decode = (rowsOf: (statement?: Statement) => readonly Row[]): AwaitedFacts => {
       const all = small.map(({ call }, i) => [call, summariesOf(rowsOf(lists[i]))] as const);
       const whole = all.filter(([, one]) => one.bytes <= AHEAD.bytes && !one.rows.some(hasFailed));
       return {
         messages: messagesByName(names, rowsOf(messages).map(messageOf)),
-        progress: progressOf(rowsOf(progress)),
+        progress: byCall(rowsOf(progress).map(progressOf)),
         children: new Map(whole),
       };
     };
@@ -93,7 +97,7 @@ export function journalReadMethods(database: SqlDatabase): Pick<WaitStore, ReadM
       const [row] = await exec(sql.outcome, [...identityOf(job), call]);
       return row?.value as string | undefined;
     },
-    progress: async (parent, calls) => progressOf(await exec(...readProgress(parent, calls))),
+    progress: async (calls) => (await exec(...readProgress(calls))).map(progressOf),
     children: summaries.read,
     oldestMessages: async (job, names) => (await exec(...readMessages(job, names))).map(messageOf),
   };
@@ -107,13 +111,8 @@ const messageOf = (row: Row): OldestMessage => ({
   value: (row.value as string | null) ?? undefined,
 });
 
-const progressOf = (rows: readonly Row[]): AwaitedFacts["progress"] =>
-  new Map(
-    rows.map(({ call, unfinished, failed }) => [
-      call as string,
-      { hasUnfinished: unfinished !== null, hasFailed: failed !== null },
-    ]),
-  );
+const progressOf = ({ unfinished, failed, ...call }: Row): CallProgress =>
+  ({ ...call, hasUnfinished: unfinished !== null, hasFailed: failed !== null }) as CallProgress;
 
 /** $1 to $3 are the namespace, id and creation time of the Job, unless $1 is the batch `i`. */
 function readStatements(dialect: SqlDialect) {
@@ -164,7 +163,7 @@ function readStatements(dialect: SqlDialect) {
       order by seq
       ${INDEX_ORDER}`,
 
-    progress: `select i."call" as "call",
+    progress: `select i."namespace" as namespace, i."id" as id, i."call" as "call",
         coalesce(${anyChild("running")}, ${anyChild("pending")}) as unfinished,
         coalesce(${anyChild("failed")}, ${anyChild("cancelled")}) as failed
       from ${rows(CALL)} i
