@@ -2,7 +2,7 @@ import { type Debounce, debouncedDueAt } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { postponedDeadline } from "@mesh/jobs/internal";
 import { rangeError, StoreError } from "../errors/errors.ts";
-import { factsOf, flowOf, readJob, storedState } from "../model/job-state.ts";
+import { factsOf, flowOf, readJob, storedState, uniqueKeyOf } from "../model/job-state.ts";
 import { isActive, isBlocked, queuedFrom } from "../model/phase.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { bytesOf } from "../model/sizes.ts";
@@ -431,7 +431,7 @@ export async function keyHolders(
   records: readonly JobRecord[],
 ): Promise<readonly JobRecord[]> {
   const keys = records.flatMap((record) => {
-    const { uniqueKey } = flowOf(record);
+    const uniqueKey = uniqueKeyOf(record);
     return uniqueKey === undefined ? [] : [{ work: record.work, uniqueKey }];
   });
   return keys.length > 0 ? flow.findByKey(keys) : [];

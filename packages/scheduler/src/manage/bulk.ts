@@ -15,6 +15,7 @@ import { loadableBatches } from "../stores/batches.ts";
 import { hasFailed } from "../stores/child-summaries.ts";
 import { isCutBySize, type JobPosition, type JobScan, type JobTrait } from "../stores/listing.ts";
 import type { InternalStore } from "../stores/store.ts";
+import { BATCH, type Change, changePages, newestTime } from "./pages.ts";
 import { promotionIn, withoutStepWaits } from "./promote.ts";
 import { planRetries, reloadJobs, retryJobs } from "./retry.ts";
 import {
@@ -32,7 +33,6 @@ export interface BulkFilter extends JobsFilter {
   readonly dryRun?: boolean | undefined;
 }
 
-const BATCH = 500;
 /** How many of its Jobs the dry run of a step names. */
 const EXAMPLES = 10;
 
@@ -40,9 +40,6 @@ interface ChangeOptions extends BulkFilter {
   /** In a dry run, receives the Jobs that would change. */
   readonly onFound?: (records: readonly JobRecord[]) => void;
 }
-
-/** Changes a batch. Returns how many of its Jobs changed, or would in a dry run. */
-type Change = (records: readonly JobRecord[]) => Promise<number>;
 
 /** A finished Job that a deletion has left, because an ancestor needs it. */
 type SparedJob = Pick<JobRecord, "namespace" | "id" | "version">;
@@ -170,34 +167,19 @@ export async function bulkStep(
   return step(await CHANGES[verb](runtime, { ...query, onFound })(records), next);
 }
 
-/** Visits each Job at most once and none newer than the newest at the start, so it always ends. */
 async function changeMatching(
   runtime: Runtime,
   filter: ResolvedFilter & BulkFilter,
   verb: BulkVerb,
   change: Change,
 ): Promise<number> {
+  const order = orderOf(verb);
+  if (!filter.dryRun || !isIndexed(filter)) return changePages(runtime, filter, order, change);
+  const createdUntil = await newestTime(runtime, filter);
+  if (createdUntil === undefined) return 0;
   const { scan, matches } = selectionOf(runtime, filter);
-  const last = { ...scan, hint: undefined, order: "desc", limit: 1 } as const;
-  const [newest] = (await runtime.store.manage.scan(last)).records;
-  if (newest === undefined) return 0;
-  const bounds = { order: orderOf(verb), createdUntil: newest.createdAt, isBulk: true };
-  if (filter.dryRun && isIndexed(filter)) {
-    return countChanges(runtime.store, { ...scan, ...bounds }, { verb, matches, change });
-  }
-  // Nobody sees these Jobs first, so a search for "test" must not take the tenant "contest-hub".
-  const query = { ...filter, needsWholeGroup: true };
-  let limit = BATCH;
-  let count = 0;
-  let after: JobPosition | undefined;
-  do {
-    const page = await findJobs(runtime, { ...query, limit }, { ...bounds, after });
-    // A store also passes the rows that it then leaves out for their size.
-    limit = isCutBySize(page.records) ? page.records.length : BATCH;
-    count += await change(page.records);
-    after = page.next;
-  } while (after !== undefined);
-  return count;
+  const bounded = { ...scan, order, createdUntil, isBulk: true };
+  return countChanges(runtime.store, bounded, { verb, matches, change });
 }
 
 interface DryRun extends Pick<Selection, "matches"> {

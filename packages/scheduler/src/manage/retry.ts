@@ -7,7 +7,7 @@ import { keyHolders } from "../jobs/insert.ts";
 import { followNotices } from "../jobs/notices.ts";
 import { isSameJob, loadUnreserved } from "../jobs/transitions.ts";
 import { reopenedEvent } from "../model/events.ts";
-import { factsOf, flowOf, parentOf, requestedDeadlineOf } from "../model/job-state.ts";
+import { factsOf, parentOf, requestedDeadlineOf, uniqueKeyOf } from "../model/job-state.ts";
 import { asBlocked, isActive } from "../model/phase.ts";
 import type { JobKey, JobRecord, JobWrite, ScheduleRecord } from "../model/records.ts";
 import { byKeyText, keyText } from "../model/records.ts";
@@ -172,7 +172,7 @@ function writeOrRefusal({ store, retention }: Runtime, record: JobRecord): JobWr
 }
 
 function keyOf(record: JobRecord): string | undefined {
-  const { uniqueKey } = flowOf(record);
+  const uniqueKey = uniqueKeyOf(record);
   return uniqueKey && `${record.work}\n${uniqueKey}`;
 }
 

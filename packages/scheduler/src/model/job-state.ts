@@ -165,6 +165,10 @@ export function flowOf(record: JobRecord): FlowColumns {
   return flow ?? { groupKey: NO_GROUP, priority: 0 };
 }
 
+/** The `uniqueKey` of `flowOf`, without parsing the spec and its input. */
+export const uniqueKeyOf = (record: JobRecord): string | undefined =>
+  (record.flow ?? flowColumns(record.namespace, {}, factsOf(record)))?.uniqueKey;
+
 /** How long a claimed Job waited after its enqueue, its start time or the end of its backoff. */
 export function waitMsOf(record: JobRecord): number {
   const { createdAt, notBefore = createdAt } =

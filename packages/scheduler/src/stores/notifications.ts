@@ -74,7 +74,11 @@ export function notificationsOf(writes: readonly JobWrite[]): readonly Topic[] {
  * other writes are found by polling.
  */
 export const mayAddNotice = ({ before, next = before }: JobWrite): boolean =>
-  isChild(before) || storedState(next).job?.snooze?.waits !== undefined;
+  isChild(before) || hasWaited(next);
+
+/** Searches the text first, because few histories have waits, and parsing one is slow. */
+const hasWaited = (job: JobRecord): boolean =>
+  (job.history?.includes('"waits"') ?? false) && storedState(job).job?.snooze?.waits !== undefined;
 
 /** Whether a worker is running the Job, and so must be notified when it changes. */
 const needsNotice = (job: JobRecord): boolean => isLeased(job) || job.phase === "stopping";
