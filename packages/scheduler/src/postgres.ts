@@ -6,12 +6,7 @@ import { callerEnqueue } from "./stores/postgres/caller-enqueue.ts";
 import { withDatabaseClock } from "./stores/postgres/clock.ts";
 import { readStatuses } from "./stores/postgres/commit-watcher.ts";
 import { postgresDatabase } from "./stores/postgres/database.ts";
-import {
-  AWAIT_QUEUES,
-  LOCK_QUEUE,
-  postgresExchange,
-  postgresGroupWaker,
-} from "./stores/postgres/exchange.ts";
+import { AWAIT_QUEUES, postgresExchange, postgresGroupWaker } from "./stores/postgres/exchange.ts";
 import { postgresExpiry } from "./stores/postgres/expiry.ts";
 import { migrateWithRetries } from "./stores/postgres/migrate.ts";
 import { schedulerMigrations } from "./stores/postgres/migrations/list.ts";
@@ -88,8 +83,6 @@ export function postgresStore(
     ...callerEnqueue(database),
     checkOpen: (transaction) => checkOpen(database.within(transaction)),
     checkHoldsLocks: checkOpen,
-    tryLock: async (exec, work) =>
-      (await exec(LOCK_QUEUE, [lockPrefix + work]))[0]?.is_locked === true,
     lock: (exec, works) =>
       exec(AWAIT_QUEUES, [JSON.stringify(works.map((work) => lockPrefix + work))]),
     // No handler has an empty name, so this is no lock of a queue.

@@ -4,6 +4,7 @@ import type pg from "pg";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { createScheduler, type HandlerContext } from "../src/index.ts";
 import { systemClock } from "../src/runtime/clock.ts";
+import type { PendingWork } from "../src/stores/wakes.ts";
 import { interceptAll } from "../test/support/intercept.ts";
 import { postgresStore } from "../test/support/internal-stores.ts";
 import { waitUntil } from "../test/support/time.ts";
@@ -15,7 +16,7 @@ type Work = Record<string, (context: HandlerContext) => unknown>;
 
 /** A scheduler whose pool counts round trips. `before` sees each call of its store. */
 function setUp(work: Work, before?: (method: string) => void) {
-  const { newPool, schema } = postgresFixture();
+  const { newPool, schema, admin } = postgresFixture();
   const pool = newPool();
   const sent = { count: 0 };
   pool.on("connect", (client) => {
@@ -38,7 +39,7 @@ function setUp(work: Work, before?: (method: string) => void) {
     onTestFinished(() => other.stop({ drainSeconds: 0 }));
     return other;
   };
-  return { scheduler, store, sent, connect };
+  return { scheduler, store, sent, connect, admin, schema };
 }
 
 const chainOf = (length: number) =>
@@ -129,4 +130,33 @@ it("another worker unblocks a dependent if the one that ended its dependency can
   isBroken = true;
   gate.resolve();
   expect((await other.waitFor("second", { timeoutSeconds: 5 })).result).toBe("ran");
+});
+
+it("the failure of a dependency is announced as a notice", async () => {
+  const done = Promise.withResolvers<void>();
+  const gate = Promise.withResolvers<void>();
+  const { scheduler, store } = setUp({ a: () => gate.promise, b: () => done.resolve() });
+  await scheduler.start();
+  await scheduler.enqueueMany([
+    { work: "a", id: "first", backoffLimit: 0 },
+    { work: "b", after: ["first"], onDependencyFailure: "Continue" },
+  ]);
+  await waitUntil(async () => !(await store.wakes.pending()).hasEdges);
+  const heard: PendingWork[] = [];
+  onTestFinished(store.wakes.onWork((work) => void heard.push(work)));
+  gate.reject(new Error("broken"));
+  await done.promise;
+  expect(heard[0]?.hasNotices).toBe(true);
+});
+
+it("a new edge that a transaction has locked is no progress", async () => {
+  const { scheduler, store, admin, schema } = setUp({});
+  await scheduler.enqueueMany(chainOf(2));
+  await scheduler.cancel("link-0");
+  const client = await admin.connect();
+  onTestFinished(() => client.release(true));
+  await client.query(`begin; select from ${schema}.dependencies for update`);
+  expect(await store.wakes.settle(9)).toEqual({ dependents: [], hasChanged: false });
+  await client.query("rollback");
+  expect((await store.wakes.settle(9)).dependents).toMatchObject([{ id: "link-1" }]);
 });

@@ -45,11 +45,7 @@ export async function followNotices(
   const notices = checks.flatMap((check) => check.notices);
   const withCause = (wanted: Notice["cause"]): readonly JobCheck[] =>
     checks.filter((check) => check.notices.some(({ cause }) => cause === wanted));
-  // A page also ends early if its Jobs are large.
-  let hasChanged =
-    wakeUps.length > 0 ||
-    notices.length === PAGE ||
-    sumOf(stored, ({ record }) => bytesOf(record)) >= MAX_LIST_BYTES;
+  let hasChanged = wakeUps.length > 0;
   const reserved: Orphans[] = [];
   for (const parent of withCause("ended")) {
     const orphans = await listOrphans(store, parent, sparedPrefix(parent.record));
@@ -74,7 +70,11 @@ export async function followNotices(
     if (job) reportBlocked(runtime, job, notice.afterId as string);
   }
   if (reserved.length > 0) await cancelReserved(runtime, reserved);
-  return { hasChanged: hasChanged || dependents.length > 0, left };
+  // A page also ends early if its Jobs are large.
+  const isFull =
+    notices.length === PAGE || sumOf(stored, ({ record }) => bytesOf(record)) >= MAX_LIST_BYTES;
+  hasChanged ||= dependents.length > 0 || (isFull && dismissed.length > 0);
+  return { hasChanged, left };
 }
 
 async function withEdges(

@@ -58,7 +58,10 @@ export interface SpentEdge extends Edge {
 export interface WakeChange {
   /** Writes that make Jobs due. One with a version conflict is skipped. */
   readonly writes?: readonly JobWrite[];
-  /** The notices to delete. Those of a Job that still waits in spite of its write are kept. */
+  /**
+   * The notices to delete. Those of a Job that still waits or is blocked in spite of its write are
+   * kept.
+   */
   readonly notices?: readonly Notice[];
   readonly edges?: readonly SpentEdge[];
 }

@@ -49,7 +49,7 @@ export interface Exchanger {
 }
 
 interface SentPlan extends Plan {
-  /** The exchanges that must have ended before the Jobs of this one start. They never reject. */
+  /** The exchanges that must have ended before the Jobs that this one reserves can start. */
   readonly earlier: readonly Promise<void>[];
 }
 
@@ -300,7 +300,7 @@ async function send(worker: WorkerState, plan: SentPlan): Promise<ExchangeResult
       keepsReservations: followsOutage(worker),
       startsAtOnce: worker.isManual,
     });
-    for (const done of plan.earlier) await done;
+    if (result.jobs.some((job) => job.worker === undefined)) await Promise.all(plan.earlier);
     const tookMs = clock.elapsed() - began;
     if (tookMs > leaseMs / 3) worker.outageAt = clock.elapsed();
     if (asks.length > 0) recordExchange(worker.pace, tookMs);

@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { LOCK_QUEUE } from "../../src/stores/postgres/exchange.ts";
+import { AWAIT_QUEUES } from "../../src/stores/postgres/exchange.ts";
 import { flowChangesContract } from "../../test/contracts/flow-changes.ts";
 import { lateDefaultsContract } from "../../test/contracts/late-defaults.ts";
 import { postgresStore } from "../../test/support/internal-stores.ts";
@@ -29,7 +29,7 @@ describe.skipIf(!serverUrl)("changed limits", () => {
     const [locked, finished] = [gate(), gate()];
     onTestFinished(finished.open);
     const claim = store.database.transact(async (exec) => {
-      await exec(LOCK_QUEUE, [`mesh:${schema}:a`]);
+      await exec(AWAIT_QUEUES, [JSON.stringify([`mesh:${schema}:a`])]);
       locked.open();
       await finished.opened;
       const start = "(work, group_key, expires_at, count) values ('a', '', 19000, 1)";

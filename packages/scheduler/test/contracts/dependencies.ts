@@ -54,10 +54,24 @@ function worldOf(storeAt: StoreAt) {
   };
   const blocked = () => events.filter(({ type }) => type === "job.blocked");
   const isIdle = async () => !hasWork(await store.wakes.pending());
-  return { scheduler, broken, hooks, run, skip, blocked, isIdle };
+  return { scheduler, store, broken, hooks, run, skip, blocked, isIdle };
 }
 
 function outcomes(storeAt: StoreAt): void {
+  it("is followed, although the dependent changes while it is being unblocked", async () => {
+    const { scheduler, store, run } = worldOf(storeAt);
+    const { commit } = store.wakes;
+    let changes = 0;
+    store.wakes.commit = async (change) => {
+      if (change.writes?.length && ++changes === 1)
+        await scheduler.reschedule("m", { priority: 1 });
+      return commit(change);
+    };
+    const dependent = { ...merge(["bad"]), onDependencyFailure: "Continue" } as const;
+    await scheduler.enqueueMany([{ ...part("bad"), backoffLimit: 0 }, dependent]);
+    expect([await run(), changes]).toEqual(["succeeded", 2]);
+  });
+
   it.each([
     ["dependent", [part("a"), part("b", 2 * HOUR), merge(["a", "b"])], "a"],
     ["parent", [{ work: "parent", id: "m" }], [{ result: "a" }, { result: "b" }]],

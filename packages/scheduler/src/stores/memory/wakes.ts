@@ -48,8 +48,10 @@ export function memoryWakes(
     async commit({ writes = [], notices: spent = [], edges: settled = [] }) {
       const written = writes.length > 0 ? await saveJobs(writes) : [];
       const woken = byKeyText(writes.map(({ before }) => before));
-      const stillWaits = (job: JobKey): boolean =>
-        woken.has(keyText(job)) && (found(job).record?.dueAt ?? -Infinity) > now();
+      const stillWaits = (key: JobKey): boolean => {
+        const job = woken.has(keyText(key)) ? found(key).record : undefined;
+        return job !== undefined && (isBlocked(job) || (job.dueAt ?? -Infinity) > now());
+      };
       const dismissed = spent.filter((notice) => !stillWaits(notice) && notices.delete(notice));
       for (const edge of settled) {
         const job = jobs.get(keyText(edge));

@@ -18,7 +18,7 @@ import {
 import { fairnessOf, isInTimeWindow, type LeftFor, withOffers } from "../fairness.ts";
 import type { WorkGroup } from "../flow.ts";
 import { type Findings, limitsReport, stateOf } from "../queue-state.ts";
-import { INDEX_ORDER, select } from "../sql/builder.ts";
+import { select } from "../sql/builder.ts";
 import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
 import { takenJob } from "../sql/job-rows.ts";
 import { byKey, flaggedEnds, notifyEnds, updateRows, writeRows } from "../sql/jobs.ts";
@@ -315,13 +315,6 @@ export function postgresGroupWaker({ exec, table, now }: SqlDatabase): JobDriver
   return (after, limit) =>
     select<WorkGroup>(exec, text, [after.work, after.groupKey, limit, now()]);
 }
-
-/**
- * Tries to take the advisory lock named $1 until commit. The planner settings of `INDEX_ORDER` then
- * apply to the rest of the transaction.
- */
-export const LOCK_QUEUE = `select pg_try_advisory_xact_lock(hashtextextended($1, 0)) as is_locked
-  ${INDEX_ORDER}`;
 
 /** Waits for the locks named in the JSON array $1, and holds them until commit. */
 export const AWAIT_QUEUES = `select count(pg_advisory_xact_lock(hashtextextended(name, 0)))

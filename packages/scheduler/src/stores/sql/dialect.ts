@@ -212,11 +212,9 @@ export interface JobDriver {
     edges: readonly NewEdge[],
   ): Promise<readonly Row[]>;
   /**
-   * Tries to take the claim lock of a handler until commit, and returns false if another
-   * transaction has it. Absent if only one transaction runs at a time.
+   * Waits for the claim locks of these handlers, and holds them until commit. Absent if only one
+   * transaction runs at a time.
    */
-  tryLock?(exec: Exec, work: string): Promise<boolean>;
-  /** Waits for the locks of `tryLock`, and holds them until commit. */
   lock?(exec: Exec, works: readonly string[]): Promise<unknown>;
   /**
    * Waits for the lock under which dependency edges change their state, and holds it until commit.

@@ -46,7 +46,10 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver, announceWor
         worksOf(writes.flatMap(({ before, followUp = [] }) => [before, followUp].flat())),
       );
     }
-    const hasNotices = writes.some(mayAddNotice);
+    // The failure of a dependency adds a notice. SQLite reports only the other ends.
+    const hasFailed = ({ next }: JobWrite): boolean => next?.status === "failed";
+    const hasNotices =
+      writes.some(mayAddNotice) || ((hasEdges || !database.isShared) && writes.some(hasFailed));
     if (hasEdges || hasNotices) void announceWork({ hasNotices, hasEdges });
   };
   const exchangeOnce: Exchange = async (request) => {

@@ -136,7 +136,7 @@ export function wakeStatements(dialect: SqlDialect) {
   const awaitedJob = `${jobs} j where j.namespace = e.namespace and j.id = e.after_id`;
   const newEdges = `(select * from ${edges} d
     where state <> 'watched' and state = 'new' and ${isUnlocked("d.namespace", "d.after_id")}
-    limit ${EDGES}) e`;
+    limit ${EDGES}${skipLocked}) e`;
   const endedJobs = `(select namespace, id from ${jobs} ${indexedBy("jobs_awaited")}
     where ${HAS_ENDED} limit $1${skipLocked}) ended`;
   const watchedEdge = `e.namespace = ended.namespace and e.after_id = ended.id
@@ -174,12 +174,11 @@ export function wakeStatements(dialect: SqlDialect) {
      */
     watchEdges: `update ${edges} as e
       set state = coalesce((select 'watched' from ${awaitedJob}), 'expired')
-      where state || '' = 'new' and (namespace, id, after_id) in (
+      where (namespace, id, after_id) in (
         select namespace, id, after_id from ${newEdges}
         where coalesce(
             (select j.is_awaited from ${awaitedJob} ${rowLock("for no key update skip locked")}),
-            (select false from ${awaitedJob}), true)
-        ${rowLock("for update of e skip locked")})
+            (select false from ${awaitedJob}), true))
       returning 1 as changed`,
 
     /** Copies the status of up to $1 flagged Jobs that have ended to their edges. */
@@ -228,8 +227,9 @@ export function wakeStatements(dialect: SqlDialect) {
 
     dismiss: `delete from ${notices} where token ${among(`select i."token"
         from ${rows(SPENT_NOTICE)} i
-        where i."wokenAt" is null or (select j.due_at > i."wokenAt" from ${jobs} j
-          where j.namespace = i."namespace" and j.id = i."id") is not true`)}
+        where i."wokenAt" is null or (select j.due_at > i."wokenAt"
+            or j.status = 'pending' and j.due_at is null and j.worker is null
+          from ${jobs} j where j.namespace = i."namespace" and j.id = i."id") is not true`)}
       returning namespace, id, cause, token, after_id as "afterId"`,
 
     /**

@@ -19,6 +19,8 @@ import { SQLITE_DIALECT } from "./dialect.ts";
 const POLL_MS = { afterWrite: 1, afterChange: 10, awake: 50, asleep: 1_000 };
 /** Polling slows down once a watched log has not been written for this long. */
 const QUIET_MS = 500;
+/** After this many writes in a row by this process, the file counts as busy. */
+const BUSY_WRITES = 8;
 
 /** How many timed pauses are watched, the latest to end first. A claim finds any others. */
 const WATCHED_PAUSES = 100;
@@ -106,6 +108,8 @@ interface Polling {
  */
 export function pollNearWrites({ poll, watch, after }: Polling): () => void {
   let quietMs = 0;
+  /** How many writes have followed each other closely, without a commit of another connection. */
+  let ownWrites = 0;
   let canWatch = true;
   let isStopped = false;
   let unwatch: (() => void) | undefined;
@@ -129,6 +133,7 @@ export function pollNearWrites({ poll, watch, after }: Polling): () => void {
       // The watcher has missed a commit. It is left running, because its event may only be late.
       else if (result === "changed" && wasAsleep && isAsleep()) canWatch = false;
       else wake();
+      if (result === "changed") ownWrites = 0;
       if (result === "changed") pollIn(POLL_MS.afterChange);
       else if (result === "unknown") pollIn(POLL_MS.awake);
       else pollIn(isAsleep() ? POLL_MS.asleep : Math.min(quietMs, POLL_MS.awake));
@@ -136,8 +141,10 @@ export function pollNearWrites({ poll, watch, after }: Polling): () => void {
   };
   const onWrite = (): void => {
     canWatch = true;
+    ownWrites = quietMs <= POLL_MS.afterChange ? ownWrites + 1 : 0;
     wake();
-    if (clearTimer !== undefined) pollIn(POLL_MS.afterWrite);
+    if (clearTimer === undefined) return;
+    pollIn(ownWrites > BUSY_WRITES ? POLL_MS.afterChange : POLL_MS.afterWrite);
   };
   pollIn(POLL_MS.afterWrite);
   return () => {

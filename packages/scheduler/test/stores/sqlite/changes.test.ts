@@ -71,15 +71,19 @@ describe("polling a SQLite file", () => {
     }
   });
 
-  it("a busy file is read at most 100 times a second", async () => {
-    const { state, commit } = pollFile({ syncMs: 0 });
-    for (let ms = 0; ms < 1_000; ms += 1) {
-      commit();
-      await pass(1);
-    }
-    expect(state.polls).toBeGreaterThan(90);
-    expect(state.polls).toBeLessThanOrEqual(101);
-  });
+  it.each(["another", "this"])(
+    "a file that %s process keeps busy is read every 10 ms",
+    async (by) => {
+      const { state, commit } = pollFile({ syncMs: 0 });
+      for (let ms = 0; ms < 1_000; ms += 1) {
+        if (by === "this") state.onWrite?.();
+        else commit();
+        await pass(1);
+      }
+      expect(state.polls).toBeGreaterThan(90);
+      expect(state.polls).toBeLessThanOrEqual(110);
+    },
+  );
 
   it("without a watcher, polls stay frequent", async () => {
     const { state } = pollFile({ watcher: "absent" });
