@@ -5,7 +5,7 @@
 import type { Instant } from "@mesh/input";
 import { isStateError } from "@mesh/jobs";
 import { isStoreError } from "../errors/errors.ts";
-import { factsOf, historyOf, type RunHistory } from "../model/job-state.ts";
+import { factsOf, historyOf, type RunHistory, storedState } from "../model/job-state.ts";
 import { type JobRecord, type JobWrite, keyText, type ScheduleChange } from "../model/records.ts";
 import { removal } from "../model/writes.ts";
 import { systemClock } from "../runtime/clock.ts";
@@ -20,8 +20,11 @@ const PAGE = 250;
 const MAX_READ = 1_000;
 /** The most runs with one outcome that a pass examines for a schedule. */
 const MAX_EXAMINED = 5_000;
-/** The least time between two pages that are not full, so that a stream of runs shares them. */
-const PAUSE_MS = 200;
+/**
+ * How long the loop keeps a run that has ended, so that `waitFor` in any process can still read it.
+ * The runs that end meanwhile share the next page.
+ */
+const LAG_MS = 500;
 
 /** A schedule's uid, and the limits to apply if the schedule has been removed. */
 type Note = readonly [string, RunHistory | undefined];
@@ -53,13 +56,17 @@ export function noteDecided(runtime: Runtime, changes: readonly ScheduleChange[]
 /** Starts the loop that trims the noted schedules. Its `stop` trims those that are left. */
 export function startTrimmer(runtime: Runtime): Loop {
   const { store, untrimmed } = runtime;
-  let notBefore = 0;
+  /** Once the monotonic clock is at `from`, the runs that ended by `endedBy` may be deleted. */
+  let lag: { readonly endedBy: Instant; readonly from: number } | undefined;
   const pass = async (): Promise<Instant | undefined> => {
-    if (untrimmed.schedules.size === 0) return undefined;
-    const pauseMs = Math.ceil(notBefore - systemClock.elapsed());
-    if (pauseMs > 0) return store.now() + pauseMs;
-    const isFull = (await trimPage(runtime)) === PAGE;
-    notBefore = isFull ? 0 : systemClock.elapsed() + PAUSE_MS;
+    if (untrimmed.schedules.size === 0) {
+      lag = undefined;
+      return undefined;
+    }
+    lag ??= { endedBy: store.now(), from: systemClock.elapsed() + LAG_MS };
+    const waitMs = Math.ceil(lag.from - systemClock.elapsed());
+    if (waitMs > 0) return store.now() + waitMs;
+    if ((await trimPage(runtime, lag.endedBy)) < PAGE) lag = undefined;
     return store.now();
   };
   const loop = startLoop(runtime, pass);
@@ -94,23 +101,29 @@ async function trimAll(runtime: Runtime): Promise<void> {
   } while (left > 0);
 }
 
-/** Trims the schedules that were noted first, and returns their number. */
-function trimPage(runtime: Runtime): Promise<number> {
+/**
+ * Trims the schedules that were noted first, and returns the number of those that are done. One
+ * with an old run that ended after `endedBy` stays noted.
+ */
+function trimPage(runtime: Runtime, endedBy: Instant = Infinity): Promise<number> {
   const { schedules, exclusively } = runtime.untrimmed;
   return exclusively(async () => {
     const page = new Map(schedules.entries().take(PAGE));
     // A run that ends during the pass notes its schedule again.
     for (const uid of page.keys()) schedules.delete(uid);
+    if (page.size === 0) return 0;
+    const noteAgain = (uids: Iterable<string>): void => {
+      for (const uid of uids) if (!schedules.has(uid)) schedules.set(uid, page.get(uid));
+    };
     try {
-      if (page.size > 0) await deleteOldRuns(runtime, await filtersOf(runtime, page));
+      const unfinished = await deleteOldRuns(runtime, await filtersOf(runtime, page), endedBy);
+      noteAgain(unfinished);
+      return page.size - unfinished.size;
     } catch (error) {
       // Any other error would recur, and hold back the schedules that are noted later.
-      if (isStoreError(error)) {
-        for (const [uid, history] of page) if (!schedules.has(uid)) schedules.set(uid, history);
-      }
+      if (isStoreError(error)) noteAgain(page.keys());
       throw error;
     }
-    return page.size;
   });
 }
 
@@ -143,9 +156,22 @@ function readHistory(state: string): RunHistory | undefined {
   }
 }
 
-/** Each round reads an equal share of runs for each filter, and repeats those that fill theirs. */
-async function deleteOldRuns(runtime: Runtime, filters: readonly OldRunFilter[]): Promise<void> {
+/**
+ * Each round reads an equal share of runs for each filter, and repeats those that fill theirs.
+ * Returns the uids of the schedules with a run that was kept because it ended after `endedBy`.
+ */
+async function deleteOldRuns(
+  runtime: Runtime,
+  filters: readonly OldRunFilter[],
+  endedBy: Instant,
+): Promise<ReadonlySet<string>> {
   const { store } = runtime;
+  const unfinished = new Set<string>();
+  // An end in the future follows a correction of the clock, and is not recent.
+  const isRecent = (run: JobRecord): boolean => {
+    const endedAt = storedState(run).job?.completedAt ?? run.endedAt ?? -Infinity;
+    return endedAt > endedBy && endedAt <= store.now() + LAG_MS;
+  };
   const keepsNone = new Set(filters.filter(({ keep }) => keep === 0).map(keyOfFilter));
   let left = filters.map((filter) => ({ ...filter, examined: 0 }));
   while (left.length > 0) {
@@ -156,7 +182,9 @@ async function deleteOldRuns(runtime: Runtime, filters: readonly OldRunFilter[])
     const latest = await latestRunKeys(runtime, mayBeLatest);
     const held = await heldKeys(store, old);
     const unneeded = old.filter((run) => !held.has(keyText(run)) && !latest.has(keyText(run)));
-    const writes = (await unlockedOf(store, unneeded)).flatMap(removalIfReadable);
+    for (const run of unneeded.filter(isRecent)) unfinished.add(run.scheduleUid as string);
+    const due = unneeded.filter((run) => !isRecent(run));
+    const writes = (await unlockedOf(store, due)).flatMap(removalIfReadable);
     if (writes.length > 0) await store.saveJobs(writes);
 
     const removed = new Set(writes.map(({ before }) => before));
@@ -170,6 +198,7 @@ async function deleteOldRuns(runtime: Runtime, filters: readonly OldRunFilter[])
       return { ...filter, keep, examined };
     });
   }
+  return unfinished;
 }
 
 const keyOfFilter = ({ scheduleUid, outcome }: OldRunFilter): string => `${scheduleUid} ${outcome}`;

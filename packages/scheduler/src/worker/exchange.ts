@@ -300,7 +300,8 @@ async function send(worker: WorkerState, plan: SentPlan): Promise<ExchangeResult
       keepsReservations: followsOutage(worker),
       startsAtOnce: worker.isManual,
     });
-    if (result.jobs.some((job) => job.worker === undefined)) await Promise.all(plan.earlier);
+    if (result.jobs.some(({ record }) => record.worker === undefined))
+      await Promise.all(plan.earlier);
     const tookMs = clock.elapsed() - began;
     if (tookMs > leaseMs / 3) worker.outageAt = clock.elapsed();
     if (asks.length > 0) recordExchange(worker.pace, tookMs);

@@ -169,6 +169,33 @@ export function historyContract(name: string, storeAt: StoreAt): void {
       expect(await kept()).toBe(1);
     });
 
+    it("keeps a run that has just ended for a while, so that waitFor can read it", async () => {
+      let now = START;
+      const store = storeAt(() => now);
+      const seen: (number | undefined)[] = [];
+      const loadSchedules: InternalStore["loadSchedules"] = async (uids) => {
+        // A second run ends during the first pass.
+        if (seen.push(await kept()) === 1) await endRun();
+        return store.loadSchedules(uids);
+      };
+      const scheduler = createScheduler({
+        store: intercept(store, { loadSchedules }),
+        onEvent() {},
+      });
+      onTestFinished(() => scheduler.stop());
+      const kept = async () => (await scheduler.counts()).a?.cancelled ?? 0;
+      const endRun = async () => {
+        now += 1;
+        await scheduler.cancel(await scheduler.trigger("s"));
+      };
+      const spec = { name: "s", everySeconds: 3600, failedJobsHistoryLimit: 0 };
+      await scheduler.apply({ ...spec, jobTemplate: { work: "a" } });
+      await scheduler.start();
+      await endRun();
+      await expect.poll(() => seen, { timeout: 5_000, interval: 10 }).toEqual([1, 1]);
+      await expect.poll(kept, { timeout: 5_000, interval: 10 }).toBe(0);
+    });
+
     it("holds for runs that end after their schedule was removed", async () => {
       const { scheduler, each, runAt, kept } = setUp(storeAt);
       await scheduler.sync([{ ...each, successfulJobsHistoryLimit: 1 }], { owner: "app" });

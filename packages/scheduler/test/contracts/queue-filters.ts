@@ -129,7 +129,10 @@ export function queueFilterContract(name: string, make: MakeStore): void {
       await scheduler.send(id, "other", true);
       expect((await scheduler.whyJob(id))?.message).toMatch(/the message "approval"/);
       await scheduler.send(id, "approval", true);
-      expect((await scheduler.whyJob(id))?.message).toMatch(/a worker to notice that its wait/);
+      // On a SQL store, `send` has made the Job due already.
+      expect((await scheduler.whyJob(id))?.message).toMatch(
+        /a worker to notice that its wait|no running worker has the handler/,
+      );
     });
 
     it("refuses isDue with another status", async () => {

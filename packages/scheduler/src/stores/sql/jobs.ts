@@ -29,14 +29,24 @@ import { type JobStatements, jobStatements } from "./job-statements.ts";
 import { readListed } from "./large-jobs.ts";
 import { newestJobs } from "./manage.ts";
 
-/** Reports that a committed write may have left work: to this process, or else to a worker. */
-export type AnnounceWork = (work: PendingWork) => Promise<void>;
+/** The way to whoever wakes the Jobs that a write has made ready. */
+export interface Waker {
+  /** Reports that a committed write may have left work: to this process, or else to a worker. */
+  announce(work: PendingWork): Promise<void>;
+  /** Whether this process does that work itself. */
+  isLocal(): boolean;
+}
 
 /** The store's methods for Jobs that run in the scheduler's own processes. */
-export function jobMethods(database: SqlDatabase, driver: JobDriver, announceWork: AnnounceWork) {
+export function jobMethods(database: SqlDatabase, driver: JobDriver, waker: Waker) {
   const sql = jobStatements(database);
   const { exec, now } = database;
   const { ends, announceEnds } = jobEnds(database.remoteEnds);
+  /**
+   * A batch write of SQLite does not tell whether its Jobs have dependents, so any may. A worker in
+   * another process checks that after each commit anyway.
+   */
+  const mayBeAwaited = (): boolean => !database.isShared && waker.isLocal();
   const announce = (writes: readonly JobWrite[], hasEdges = false): void => {
     announceEnds(writes);
     for (const topic of notificationsOf(writes)) {
@@ -46,11 +56,11 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver, announceWor
         worksOf(writes.flatMap(({ before, followUp = [] }) => [before, followUp].flat())),
       );
     }
-    // The failure of a dependency adds a notice. SQLite reports only the other ends.
+    // The failure of a dependency adds a notice.
     const hasFailed = ({ next }: JobWrite): boolean => next?.status === "failed";
     const hasNotices =
-      writes.some(mayAddNotice) || ((hasEdges || !database.isShared) && writes.some(hasFailed));
-    if (hasEdges || hasNotices) void announceWork({ hasNotices, hasEdges });
+      writes.some(mayAddNotice) || ((hasEdges || mayBeAwaited()) && writes.some(hasFailed));
+    if (hasEdges || hasNotices) void waker.announce({ hasNotices, hasEdges });
   };
   const exchangeOnce: Exchange = async (request) => {
     const result = await driver.exchange(request);
@@ -81,8 +91,7 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver, announceWor
     async saveJobs(all) {
       let written: readonly JobKey[] = [];
       for (const writes of splitWrites(all)) {
-        // A batch write of SQLite returns no columns.
-        let hasAwaited = !database.isShared && writes.some(({ endsRun }) => endsRun);
+        let hasAwaited = mayBeAwaited() && writes.some(({ endsRun }) => endsRun);
         const keys = await saveJobs(database, sql, driver, writes, () => {
           hasAwaited = true;
         });

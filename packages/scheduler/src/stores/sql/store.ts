@@ -43,7 +43,7 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): SqlStore {
     await closed;
   };
   const wakes = sqlWakes(database, driver);
-  const jobs = jobMethods(database, driver, wakes.announce);
+  const jobs = jobMethods(database, driver, wakes);
   const { locked, latestRuns } = jobDataStatements(database);
   return {
     "~isStore": true,

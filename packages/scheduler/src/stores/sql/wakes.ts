@@ -9,7 +9,7 @@ import type { JobDriver, SqlDatabase, SqlDialect } from "./dialect.ts";
 import { EDGE, HAS_ENDED } from "./job-data-statements.ts";
 import { JOB_KEY } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
-import { type AnnounceWork, writeRows } from "./jobs.ts";
+import { type Waker, writeRows } from "./jobs.ts";
 import { LISTED_COLUMNS, readListed } from "./large-jobs.ts";
 
 /** The most dependency edges that one statement changes, because any number can wait for a Job. */
@@ -26,9 +26,7 @@ const SPENT_EDGE: Columns = [
   ["version", "version", "bigint"],
 ];
 
-export interface SqlWakes extends WakeStore {
-  readonly announce: AnnounceWork;
-}
+export interface SqlWakes extends WakeStore, Waker {}
 
 /** Notices and dependency edges on a SQL database. */
 export function sqlWakes(database: SqlDatabase, { lockEdges }: JobDriver): SqlWakes {
@@ -99,6 +97,7 @@ export function sqlWakes(database: SqlDatabase, { lockEdges }: JobDriver): SqlWa
       };
     },
     onWork: local.listen,
+    isLocal: local.hasListeners,
     announce(work) {
       if (!local.hasListeners()) return database.notify("jobs", undefined, [HAS_NOTICES]);
       local.emit(work);
