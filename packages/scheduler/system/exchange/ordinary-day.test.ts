@@ -133,7 +133,7 @@ it("a plain Job costs the same statements while a parent and a receiver wait", a
   expect(await scheduler.counts()).toMatchObject({ parent: one, receiver: one, other: one });
 });
 
-it("a step that succeeds costs one write, and the steps of a Job one read", async () => {
+it("a step that succeeds costs one write, and a first attempt reads no journal", async () => {
   const { newPool, schema } = postgresFixture();
   let statements = 0;
   const pool = newPool({ max: 1, idleTimeoutMillis: 0 }).on("connect", (client) => {
@@ -156,8 +156,8 @@ it("a step that succeeds costs one write, and the steps of a Job one read", asyn
     return Math.min(...counts);
   };
   const [none, one, four] = [await fewestWith(0), await fewestWith(1), await fewestWith(4)];
-  // Each read or write is a transaction: begin, its settings, the statement and commit.
-  expect([one - none, four - one]).toEqual([2 * 4, 3 * 4]);
+  // Each write is a transaction: begin, its settings, the statement and commit.
+  expect([one - none, four - one]).toEqual([4, 3 * 4]);
 });
 
 it("a Job costs at most 8 statements on started workers whose other Jobs wait", async () => {

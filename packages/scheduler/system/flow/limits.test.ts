@@ -77,7 +77,8 @@ describe.skipIf(!serverUrl).each([
     await queue.enqueue(jobsOf("a", 1));
     await queue.start(1, { leaseSeconds: 600 });
     await queue.expectRunning("a-0");
-    // The first worker has no heartbeat due, so it does not notice.
+    // After its first upkeep, the first worker has no heartbeat due, so it does not notice.
+    await expect.poll(() => queue.count("sweeps"), WAIT).toBe(1);
     await queue.admin.query(
       `update ${queue.schema}.jobs set lease_expires_at = 1 where id = 'a-0'`,
     );
@@ -182,6 +183,7 @@ describe.skipIf(!serverUrl)("limits across stores", () => {
     const { rows } = await queue.admin.query(tables, [queue.schema]);
     const sizes = () =>
       Promise.all(rows.map(async ({ tablename }) => [tablename, await queue.count(tablename)]));
+    await expect.poll(() => queue.count("sweeps"), WAIT).toBe(1);
     const before = await sizes();
     await queue.pauseBriefly({ group: "g1" });
     await queue.enqueue(oneEach(1_000).map((job) => ({ ...job, unique: job.id })));

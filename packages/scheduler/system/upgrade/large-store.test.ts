@@ -4,6 +4,7 @@ import { DatabaseSync } from "node:sqlite";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import type { RemoteJobs } from "../../src/control-plane/remote-jobs.ts";
+import type { JobRecord } from "../../src/model/records.ts";
 import { query } from "../../src/stores/sqlite/statement.ts";
 import type { InternalStore } from "../../src/stores/store.ts";
 import { internalOf, type Store } from "../../src/stores/store.ts";
@@ -146,7 +147,17 @@ it.each([
     expect(await checksum(AFTER)).toEqual(before);
 
     await withStore(store(current), async (migrated) => {
-      for (const job of originals) expect(await migrated.loadJobs([job])).toEqual([job]);
+      for (const job of originals) {
+        // The earlier release has other names for these fields.
+        const {
+          run: facts,
+          wakeAt,
+          ...same
+        } = job as JobRecord & { run?: string; wakeAt?: number };
+        const [loaded] = await migrated.loadJobs([job]);
+        expect(loaded).toMatchObject({ ...same, facts });
+        expect(loaded?.deadlineAt ?? loaded?.deleteAt).toBe(wakeAt);
+      }
       expect(await remoteJobsOf(migrated).list("node", "stopping")).toHaveLength(COPIES + 1);
       // Thousands of Jobs share each due time, and no claim may step over one of them.
       const claim = { works: ["remote"], worker: "new", limit: 500, leaseMs: 1_000 };

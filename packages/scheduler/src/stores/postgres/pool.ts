@@ -3,7 +3,7 @@ import { StoreError, typeError } from "../../errors/errors.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
 import { configurationError, connectionError } from "./connection-errors.ts";
 import { noResponse, poolExhausted, severityOf, silentAttempts } from "./errors.ts";
-import { nextTick, UNLIMITED_MS, withTimeout } from "./waiting.ts";
+import { type Limiter, limiter, nextTick, UNLIMITED_MS, withTimeout } from "./waiting.ts";
 
 /** What is needed of a client of the package `pg`. */
 export interface PostgresClient {
@@ -150,6 +150,14 @@ function holdersOn(pool: PostgresPool): Holders {
     return holders;
   });
 }
+
+/**
+ * The one slot beside the ordinary calls, for an urgent call or the listener's attempt to connect.
+ * Together they could overfill a pool of two, which opens a connection for a queued request without
+ * a timeout.
+ */
+export const extraSlotOf = (pool: PostgresPool): Limiter =>
+  sharedOn(pool, "extraSlot.1", () => limiter(1));
 
 /** Whether a request waits for a client, because all are in use. */
 export const hasQueue = (pool: PostgresPool): boolean =>

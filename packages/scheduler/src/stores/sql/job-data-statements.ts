@@ -48,10 +48,12 @@ export function jobDataStatements(dialect: SqlDialect) {
         and kind not in ('outcome', 'message', 'dependent')
       order by ${seq}`,
 
+    /** The creation time keeps the scan away from the entries of dependents, which can be many. */
     values: `select d.namespace, d.id, d.name, d.at,
         case when octet_length(d.value) <= ${LARGE_ENTRY_BYTES} then d.value end as value
       from ${rows(JOB_KEY)} i
-      join ${data} d on d.namespace = i."namespace" and d.id = i."id"
+      join ${data} d on d.namespace = i."namespace" and d.id = i."id" and d.created_at = (
+        select created_at from ${jobs} j where j.namespace = i."namespace" and j.id = i."id")
       where d.kind in ('step', 'progress')`,
 
     failedChildren: `select j.namespace, j.id, j.parent_id as "parentId"
