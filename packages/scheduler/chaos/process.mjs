@@ -145,7 +145,7 @@ let producing = Promise.resolve();
 async function produce() {
   while (!isCalm) {
     const round = scheduler
-      .enqueue(newTree())
+      .enqueueMany(newTree())
       .then(() => enqueueRound(scheduler, { random, note }));
     await round.catch(({ code, stack }) => {
       if (!isAway(code)) note({ type: "refused", operation: "enqueueRound", message: stack });

@@ -3,6 +3,7 @@
 // from the database whether every law was kept. The seed repeats the choices, not the timing. With
 // `--crashes 5` the PostgreSQL server crashes as well; it has to be one on this machine, for tests.
 // `--round-trip 3` is the latency between the processes and PostgreSQL in milliseconds; 0 is none.
+// `--lose 50` is the percentage of PostgreSQL's notifications that each process never gets.
 import { spawn } from "node:child_process";
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -183,16 +184,17 @@ function readOptions() {
       kills: { type: "string", default: "20" },
       crashes: { type: "string", default: "0" },
       "round-trip": { type: "string", default: "3" },
+      lose: { type: "string", default: "0" },
       store: { type: "string" },
       url: { type: "string", default: process.env.MESH_TEST_POSTGRES_URL },
     },
   });
   const { store, url } = values;
-  const numbers = [values.seed, values.kills, values.crashes, values["round-trip"]].map(Number);
+  const numbers = ["seed", "kills", "crashes", "round-trip", "lose"].map((name) => +values[name]);
   if (!numbers.every((number) => Number.isInteger(number) && number >= 0)) {
-    throw new TypeError("--seed, --kills, --crashes and --round-trip are whole numbers");
+    throw new TypeError("--seed, --kills, --crashes, --round-trip and --lose are whole numbers");
   }
-  const [seed, kills, crashes, roundTripMs] = numbers;
+  const [seed, kills, crashes, roundTripMs, lostPercent] = numbers;
   if (![undefined, "sqlite", "postgres"].includes(store)) {
     throw new TypeError(`--store is sqlite or postgres, found ${store}`);
   }
@@ -200,16 +202,17 @@ function readOptions() {
     throw new TypeError("--store postgres needs --url postgres://…");
   }
   const all = url === undefined ? ["sqlite"] : ["sqlite", "postgres"];
-  return { seed, kills, crashes, roundTripMs, url, stores: store === undefined ? all : [store] };
+  const stores = store === undefined ? all : [store];
+  return { seed, kills, crashes, roundTripMs, lostPercent, url, stores };
 }
 
-const { seed, kills, crashes, roundTripMs, url, stores } = readOptions();
+const { seed, kills, crashes, roundTripMs, lostPercent, url, stores } = readOptions();
 for (const kind of stores) {
   const folder = mkdtempSync(join(tmpdir(), "mesh-chaos-"));
   const place =
     kind === "sqlite"
       ? { kind, file: join(folder, "jobs.db") }
-      : { kind, url, schema: `chaos_${process.pid}` };
+      : { kind, url, lostPercent, schema: `chaos_${process.pid}` };
   const { broken, figures } = await chaos(place, {
     ...{ seed, kills, folder },
     roundTripMs,

@@ -7,8 +7,19 @@ export async function openStore(place) {
   if (place.kind === "sqlite") return sqliteStore(place.file);
   const pool = await openPool(place.url, { application_name: place.schema, query_timeout: 2_000 });
   pool.on("connect", (client) => clients.add(client));
+  pool.on("connect", (client) => loseNotifications(client, place));
   pool.on("remove", (client) => clients.delete(client));
   return postgresStore(pool, { schema: place.schema });
+}
+
+/** Drops a share of the store's notifications. The probe arrives, so the loss goes unnoticed. */
+function loseNotifications(client, { schema, lostPercent = 0 }) {
+  const emit = client.emit.bind(client);
+  const isLost = (event, message) =>
+    event === "notification" &&
+    message.channel === `${schema}_news` &&
+    Math.random() * 100 < lostPercent;
+  client.emit = (event, ...values) => isLost(event, values[0]) || emit(event, ...values);
 }
 
 const POOL_SIZE = 8;

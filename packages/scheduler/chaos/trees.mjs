@@ -35,10 +35,19 @@ export function treeHandlers({ random, note, send }) {
     await sleep(random.below(200));
     await send(id, "approval", id, { idempotencyKey: "once" });
   };
-  return { tree: { defaults, handler }, approve: { defaults, handler: approve } };
+  const sequel = { defaults, handler: () => sleep(random.below(30)) };
+  return { tree: { defaults, handler }, approve: { defaults, handler: approve }, sequel };
 }
 
-export const newTree = () => ({ work: "tree", input: { path: randomUUID(), depth: DEPTH } });
+/** A tree, and a chain of two Jobs that follow it. */
+export function newTree() {
+  const id = `tree-${randomUUID()}`;
+  return [
+    { work: "tree", id, input: { path: id, depth: DEPTH } },
+    { work: "sequel", id: `${id}-1`, after: [id] },
+    { work: "sequel", after: [id, `${id}-1`] },
+  ];
+}
 
 /** No child is created twice, and every parent succeeds. */
 export async function treeViolations({ read, table }, journal) {

@@ -23,3 +23,8 @@ it.skipIf(url === undefined)(
   () =>
     keepsLaws("--store", "postgres", "--url", String(url), "--crashes", "2", "--round-trip", "0"),
 );
+
+it.skipIf(url === undefined)(
+  "PostgreSQL keeps every law if half of its notifications are lost",
+  () => keepsLaws("--store", "postgres", "--url", String(url), "--lose", "50"),
+);
