@@ -5,11 +5,11 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 
 export const VERSIONS = {
-  bullmq: "6.9.0",
-  "graphile-worker": "0.18.0",
+  bullmq: "6.9.14",
+  "graphile-worker": "0.18.1",
   ioredis: "6.2.0",
   pg: "8.23.1",
-  "pg-boss": "12.40.0",
+  "pg-boss": "12.45.0",
 } as const;
 
 /** This version of the driver contains its binaries, so it needs no install script. */
