@@ -138,12 +138,18 @@ export const ordinary: Section = {
       "",
       "Under that load, a wait lasts from the enqueue call to the start of the handler.",
       `In the last row, PostgreSQL's \`commit_delay\` adds ${COMMIT_DELAY_MS} ms to every commit, as a hosted database would.`,
-      `A p99 covers the ${formatNumber(jobs)} Jobs of all runs, which share their arrival times.`,
-      "A pg-boss worker runs one batch per handler at a time; `--set pg-boss.steadyLocalConcurrency=4` trades statements for a short p99.",
+      ...(jobs < MIN_WAITS_FOR_P99
+        ? [
+            `A p99 needs ${formatNumber(MIN_WAITS_FOR_P99)} Jobs, and these runs have ${formatNumber(jobs)}: use a longer \`--window\` to get one.`,
+          ]
+        : [
+            `A p99 covers the ${formatNumber(jobs)} Jobs of all runs, which share their arrival times.`,
+            "A pg-boss worker runs one batch per handler at a time; `--set pg-boss.steadyLocalConcurrency=4` trades statements for a short p99.",
+          ]),
       "",
       figures("median wait, ms", "medianWaitMs", withJobs),
       "",
-      byLibrary("p99 wait, ms", withJobs, p99),
+      ...(jobs < MIN_WAITS_FOR_P99 ? [] : [byLibrary("p99 wait, ms", withJobs, p99)]),
       ...(cases.some(({ name }) => fellBehind(results(name)))
         ? [
             "",
