@@ -1,6 +1,5 @@
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { formatInTimeZone } from "date-fns-tz";
 import { describe, expect, it } from "vitest";
 import * as crontab from "../src/crontab.ts";
 import * as cron from "../src/index.ts";
@@ -27,7 +26,7 @@ function written(value: unknown): string {
 
 /** Each statement that a comment follows is run; what it gives must be what the comment says. */
 function run(example: string): (readonly [found: string, documented: string])[] {
-  const known = { ...cron, ...crontab, formatInTimeZone };
+  const known = { ...cron, ...crontab };
   const names = Object.keys(known).join(", ");
   const body = example
     .replace(/^import .*$/gm, "")
