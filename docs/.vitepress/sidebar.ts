@@ -38,7 +38,7 @@ const sections: readonly Section[] = [
     text: "Fleet",
     folders: ["fleet", "operate"],
     order: `quickstart install containers storage alerts operations restic modules backups
-      recovery monitoring security import import-hosts import-differences import-containers
+      recovery security import import-hosts import-differences import-containers
       troubleshooting`,
   },
   {
