@@ -31,7 +31,7 @@ const sections: readonly Section[] = [
       schedules schedule-timing managing-schedules transactions transaction-recipes
       workers worker-failures
       postgres postgres-schema postgres-operations sqlite sql
-      dashboard using-the-dashboard nestjs nextjs observability events testing troubleshooting
+      dashboard using-the-dashboard nestjs nextjs observability testing troubleshooting
       migrating api-equivalents bullmq`,
   },
   {
