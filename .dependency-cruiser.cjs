@@ -84,6 +84,7 @@ const layers = {
     "stores/postgres/migrations stores/sqlite/migrations",
     "stores/postgres/migrator stores/postgres/routines",
     "stores/sql",
+    "stores/sql/base",
     "stores",
     "validation",
     "model",

@@ -22,7 +22,7 @@ import {
   guardTransaction,
   within,
 } from "./stores/postgres/transaction.ts";
-import { quoteName } from "./stores/sql/builder.ts";
+import { quoteName } from "./stores/sql/base/builder.ts";
 import { sqlStore } from "./stores/sql/store.ts";
 import type { CallerTransactions, Store } from "./stores/store.ts";
 import { checkNames } from "./validation/input.ts";

@@ -2,7 +2,7 @@ import { type Instant, mapOf, quote } from "@mesh/input";
 import { typeError } from "./errors/errors.ts";
 import type { Statement } from "./stores/database.ts";
 import { worksOf } from "./stores/notifications.ts";
-import type { JobDriver } from "./stores/sql/dialect.ts";
+import type { JobDriver } from "./stores/sql/base/dialect.ts";
 import { jobStatements } from "./stores/sql/job-statements.ts";
 import { insertRows } from "./stores/sql/jobs.ts";
 import { sqlStore } from "./stores/sql/store.ts";

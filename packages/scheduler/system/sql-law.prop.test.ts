@@ -7,7 +7,7 @@ import { createScheduler, type HandlerContext } from "../src/index.ts";
 import { factsOf, readJob } from "../src/model/job-state.ts";
 import type { EnqueuedSpec } from "../src/model/spec.ts";
 import { migrate, postgresStore } from "../src/postgres.ts";
-import { jobOf } from "../src/stores/sql/job-rows.ts";
+import { jobOf } from "../src/stores/sql/base/job-rows.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 import { WAIT } from "./sql-calls-fixture.ts";
 

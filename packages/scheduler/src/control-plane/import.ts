@@ -4,7 +4,7 @@ import type { JobFacts } from "../model/job-state.ts";
 import { inPhase, unclaimed, wakingAt } from "../model/phase.ts";
 import type { JobRecord, LedgerRecord, ScheduleRecord } from "../model/records.ts";
 import type { JobTemplate } from "../model/schedule.ts";
-import { EVIDENCE, LEDGER, SCHEDULE } from "../stores/sql/builder.ts";
+import { EVIDENCE, LEDGER, SCHEDULE } from "../stores/sql/base/builder.ts";
 import type { InternalStore } from "../stores/store.ts";
 import type { ControlPlaneSql } from "./statements.ts";
 

@@ -2,9 +2,9 @@ import { interleave } from "../model/collections.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import { assignmentOf, successorOf } from "../model/writes.ts";
 import type { Columns, Exec, Rows } from "../stores/database.ts";
-import { select } from "../stores/sql/builder.ts";
-import type { SqlDatabase } from "../stores/sql/dialect.ts";
-import { JOB_COLUMNS, jobOf, WORK } from "../stores/sql/job-rows.ts";
+import { select } from "../stores/sql/base/builder.ts";
+import type { SqlDatabase } from "../stores/sql/base/dialect.ts";
+import { JOB_COLUMNS, jobOf, WORK } from "../stores/sql/base/job-rows.ts";
 import { jobStatements } from "../stores/sql/job-statements.ts";
 import { insertRows, writeJobs } from "../stores/sql/jobs.ts";
 

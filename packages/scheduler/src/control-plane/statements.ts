@@ -1,6 +1,6 @@
 import type { Columns, Database, Exec } from "../stores/database.ts";
-import { EVIDENCE, insert, LEDGER, SCHEDULE, select } from "../stores/sql/builder.ts";
-import type { SqlDialect } from "../stores/sql/dialect.ts";
+import { EVIDENCE, insert, LEDGER, SCHEDULE, select } from "../stores/sql/base/builder.ts";
+import type { SqlDialect } from "../stores/sql/base/dialect.ts";
 import { latestRunConditions } from "../stores/sql/latest-runs.ts";
 import { postgresDialect } from "../stores/sql/postgres-dialect.ts";
 import { SQLITE_DIALECT } from "../stores/sqlite/dialect.ts";

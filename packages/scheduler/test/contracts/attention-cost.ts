@@ -1,7 +1,7 @@
 import type { Attention } from "@mesh/views";
 import { expect, it } from "vitest";
 import { findOpenFailures } from "../../src/inspect/open-failures.ts";
-import type { SqlDatabase } from "../../src/stores/sql/dialect.ts";
+import type { SqlDatabase } from "../../src/stores/sql/base/dialect.ts";
 import type { InternalStore } from "../../src/stores/store.ts";
 import { type MakeStore, START, serviceOn } from "../support/dashboard.ts";
 import { databaseOf } from "../support/internal-stores.ts";

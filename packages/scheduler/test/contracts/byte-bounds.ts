@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import type { HandlerContext } from "../../src/index.ts";
 import { inPhase } from "../../src/model/phase.ts";
 import type { JobWrite } from "../../src/model/records.ts";
-import type { SqlDatabase } from "../../src/stores/sql/dialect.ts";
+import type { SqlDatabase } from "../../src/stores/sql/base/dialect.ts";
 import { sqlManage } from "../../src/stores/sql/manage.ts";
 import type { InternalStore } from "../../src/stores/store.ts";
 import { serviceOn } from "../support/dashboard.ts";

@@ -1,6 +1,6 @@
 import { expect, onTestFinished } from "vitest";
 import { createScheduler, type HandlerContext } from "../../src/index.ts";
-import type { SqlDatabase } from "../../src/stores/sql/dialect.ts";
+import type { SqlDatabase } from "../../src/stores/sql/base/dialect.ts";
 import type { InternalStore } from "../../src/stores/store.ts";
 import { databaseOf } from "../support/internal-stores.ts";
 

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { describe, expect, it } from "vitest";
 import { definitionsOf } from "../../src/handlers/definitions.ts";
 import type { FlowLimits } from "../../src/index.ts";
-import type { SqlDatabase } from "../../src/stores/sql/dialect.ts";
+import type { SqlDatabase } from "../../src/stores/sql/base/dialect.ts";
 import type { NewJob } from "../support/exchange.ts";
 import { databaseOf } from "../support/internal-stores.ts";
 import { worldOf } from "./fairness.ts";

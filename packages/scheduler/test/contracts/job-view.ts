@@ -4,7 +4,7 @@ import { createScheduler, type HandlerContext, type WorkContext } from "../../sr
 import { summaryOf } from "../../src/inspect/views.ts";
 import { factsOf, readJob } from "../../src/model/job-state.ts";
 import { queuedFrom } from "../../src/model/phase.ts";
-import type { SqlDatabase } from "../../src/stores/sql/dialect.ts";
+import type { SqlDatabase } from "../../src/stores/sql/base/dialect.ts";
 import { WRITTEN_AT } from "../fixtures/e67ec33/read.ts";
 import { claimJobs } from "../support/claims.ts";
 import { databaseOf, remoteJobsOf } from "../support/internal-stores.ts";

@@ -79,12 +79,13 @@ export function largeInputContract(name: string, make: MakeStore): void {
       expect(children).toHaveLength(databaseOf(store) ? 6 : 9);
 
       const sizes: number[] = [];
-      const loadJobs: typeof store.loadJobs = (keys, transaction) => {
-        sizes.push(keys.length);
-        return store.loadJobs(keys, transaction);
+      const settle: typeof store.wakes.settle = async (limit) => {
+        const settled = await store.wakes.settle(limit);
+        sizes.push(settled.dependents.length);
+        return settled;
       };
       await scheduler.cancel(id);
-      await connect({ store: intercept(store, { loadJobs }) }).runDue();
+      await connect({ store: intercept(store, { wakes: { settle } }) }).runDue();
       expect((await scheduler.counts()).unserved).toMatchObject({ pending: 0, cancelled: 18 });
       expect(Math.max(...sizes)).toBe(databaseOf(store) ? 6 : 9);
     });

@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type HandlerContext, PermanentError } from "../../src/index.ts";
 import type { JobRecord } from "../../src/model/records.ts";
-import type { SqlDatabase } from "../../src/stores/sql/dialect.ts";
+import type { SqlDatabase } from "../../src/stores/sql/base/dialect.ts";
 import { listMethods } from "../../src/stores/sql/lists.ts";
 import { databaseOf } from "../support/internal-stores.ts";
 import type { MakeMeteredStore } from "./byte-bounds.ts";

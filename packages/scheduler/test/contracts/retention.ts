@@ -13,8 +13,8 @@ import { advanceJob, assignmentOf, firstSuccess } from "../../src/model/writes.t
 import type { Runtime } from "../../src/runtime/context.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import type { Database } from "../../src/stores/database.ts";
-import { LEDGER } from "../../src/stores/sql/builder.ts";
-import type { SqlDatabase } from "../../src/stores/sql/dialect.ts";
+import { LEDGER } from "../../src/stores/sql/base/builder.ts";
+import type { SqlDatabase } from "../../src/stores/sql/base/dialect.ts";
 import { retentionMethods } from "../../src/stores/sql/retention.ts";
 import type { InternalStore } from "../../src/stores/store.ts";
 import { intercept } from "../support/intercept.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { journalCache, NO_ROWS } from "../../src/stores/sql/journal/cache.ts";
+import { journalCache, NO_ROWS } from "../../src/stores/sql/journal-cache.ts";
 import { journalWritesContract } from "../contracts/journal-writes.ts";
 import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 

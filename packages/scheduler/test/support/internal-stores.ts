@@ -3,7 +3,7 @@
 import { type RemoteJobs, remoteJobs } from "../../src/control-plane/remote-jobs.ts";
 import * as postgres from "../../src/postgres.ts";
 import * as sqlite from "../../src/sqlite.ts";
-import type { SqlDatabase } from "../../src/stores/sql/dialect.ts";
+import type { SqlDatabase } from "../../src/stores/sql/base/dialect.ts";
 import type { SqlStore } from "../../src/stores/sql/store.ts";
 import type { Store } from "../../src/stores/store.ts";
 

@@ -1,7 +1,7 @@
 import type { JobKey, JobRecord } from "../../model/records.ts";
 import type { Row } from "../database.ts";
-import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
-import { isFirstSuccess, isFresh } from "../sql/job-rows.ts";
+import type { JobDriver, SqlDatabase } from "../sql/base/dialect.ts";
+import { isFirstSuccess, isFresh } from "../sql/base/job-rows.ts";
 import { insertRows, notifyEnds } from "../sql/jobs.ts";
 import type { CallOperation } from "./operations.ts";
 import type { PooledSessions } from "./pooled-sessions.ts";

@@ -1,9 +1,9 @@
 import type { JobRecord } from "../../model/records.ts";
 import type { Exec, Row } from "../database.ts";
 import { worksOf } from "../notifications.ts";
-import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
+import type { JobDriver, SqlDatabase } from "../sql/base/dialect.ts";
+import { isFresh } from "../sql/base/job-rows.ts";
 import { NEW_EDGE } from "../sql/job-data-statements.ts";
-import { isFresh } from "../sql/job-rows.ts";
 import { jobStatements } from "../sql/job-statements.ts";
 import { insertRows } from "../sql/jobs.ts";
 import { GUARD, MAIN_QUERY } from "../sql/postgres-dialect.ts";

@@ -1,7 +1,7 @@
 import { isStoreError } from "../../errors/errors.ts";
 import type { Row } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
-import { quoteName } from "../sql/builder.ts";
+import { quoteName } from "../sql/base/builder.ts";
 import { schedulerMigrations } from "./migrations/list.ts";
 import { PUBLIC_CALLS } from "./migrations/routines.ts";
 import type { PooledSessions } from "./pooled-sessions.ts";

@@ -1,7 +1,7 @@
 import { isStoreError, StoreError, type StoreErrorCode } from "../../errors/errors.ts";
 import type { Exec } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
-import { quoteName } from "../sql/builder.ts";
+import { quoteName } from "../sql/base/builder.ts";
 import { type Index, indexesOf } from "../sql/migrate.ts";
 import { schedulerMigrations } from "./migrations/list.ts";
 import { RENAMED } from "./migrations/maintenance-routines.ts";

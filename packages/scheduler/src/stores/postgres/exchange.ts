@@ -18,9 +18,9 @@ import {
 import { fairnessOf, isInTimeWindow, type LeftFor, withOffers } from "../fairness.ts";
 import type { WorkGroup } from "../flow.ts";
 import { type Findings, limitsReport, stateOf } from "../queue-state.ts";
-import { select } from "../sql/builder.ts";
-import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
-import { takenJob } from "../sql/job-rows.ts";
+import { select } from "../sql/base/builder.ts";
+import type { JobDriver, SqlDatabase } from "../sql/base/dialect.ts";
+import { takenJob } from "../sql/base/job-rows.ts";
 import { byKey, flaggedEnds, notifyEnds, updateRows, writeRows } from "../sql/jobs.ts";
 import { isUsualSuccess, successValues, writtenBy } from "./batch-writes.ts";
 import { LOCK_TIMEOUT, sqlStateOf } from "./errors.ts";

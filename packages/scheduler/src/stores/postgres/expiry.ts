@@ -1,8 +1,8 @@
 import type { Database, Dialect } from "../database.ts";
-import { INDEX_ORDER, keptValues } from "../sql/builder.ts";
-import type { ExpiryDriver } from "../sql/dialect.ts";
+import { INDEX_ORDER, keptValues } from "../sql/base/builder.ts";
+import type { ExpiryDriver } from "../sql/base/dialect.ts";
+import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../sql/base/job-rows.ts";
 import { isHeld } from "../sql/job-data-statements.ts";
-import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
 import { latestRunConditions } from "../sql/latest-runs.ts";
 import { outcomeHoldOf, postgresDialect } from "../sql/postgres-dialect.ts";
 import { HOLD_MS } from "../waits.ts";

@@ -4,7 +4,7 @@
 import { StoreError } from "../../errors/errors.ts";
 import type { Exec } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
-import { INDEX_ORDER, quoteName } from "../sql/builder.ts";
+import { INDEX_ORDER, quoteName } from "../sql/base/builder.ts";
 import type { Index } from "../sql/migrate.ts";
 import { expectedIndexes, isKey, missingIndexError, missingIndexWarning } from "./errors.ts";
 import { advanceSequences } from "./migrations/maintenance-routines.ts";

@@ -4,7 +4,7 @@
 // build has locked the table.
 
 import type { Exec } from "../database.ts";
-import { quoteName } from "../sql/builder.ts";
+import { quoteName } from "../sql/base/builder.ts";
 import type { Index } from "../sql/migrate.ts";
 import { noRowsIfDenied } from "./errors.ts";
 import {

@@ -1,5 +1,5 @@
 import { rangeError } from "../../errors/errors.ts";
-import { quoteName } from "../sql/builder.ts";
+import { quoteName } from "../sql/base/builder.ts";
 
 /** The key words that cannot name a schema without quotes, as of PostgreSQL 18. */
 const RESERVED = `all analyse analyze and any array as asc asymmetric authorization binary both

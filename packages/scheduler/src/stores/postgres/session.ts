@@ -1,7 +1,7 @@
 import { isStoreError, StoreError } from "../../errors/errors.ts";
 import type { Exec, ExecAll, Statement } from "../database.ts";
 import { isEncodingError, unstorableArgument } from "../encoding-errors.ts";
-import { INDEX_ORDER } from "../sql/builder.ts";
+import { INDEX_ORDER } from "../sql/base/builder.ts";
 import { PINNED_PLAN } from "../sql/postgres-dialect.ts";
 import { disconnectionError } from "./connection-errors.ts";
 import { noResponse, READ_ONLY, severityOf, sqlStateOf } from "./errors.ts";

@@ -10,7 +10,7 @@
 import { randomInt } from "node:crypto";
 import { typeError } from "../../errors/errors.ts";
 import { type Exec, type Row, type Statement, transactionEnded } from "../database.ts";
-import { isRows, storable } from "../sql/builder.ts";
+import { isRows, storable } from "../sql/base/builder.ts";
 import { GUARD, MAIN_QUERY } from "../sql/postgres-dialect.ts";
 import { type Connection, connectionOf } from "./libraries.ts";
 

@@ -9,9 +9,9 @@ import {
 } from "../child-summaries.ts";
 import type { Row, Statement } from "../database.ts";
 import { deletedChildrenOf, rowOfDeleted } from "../needed-outcomes.ts";
-import { INDEX_ORDER } from "./builder.ts";
-import type { SqlDatabase, SqlDialect } from "./dialect.ts";
-import { JOB_KEY, keyRows } from "./job-rows.ts";
+import { INDEX_ORDER } from "./base/builder.ts";
+import type { SqlDatabase, SqlDialect } from "./base/dialect.ts";
+import { JOB_KEY, keyRows } from "./base/job-rows.ts";
 
 /**
  * How many errors of failed children one statement reads. Each error is truncated before the next

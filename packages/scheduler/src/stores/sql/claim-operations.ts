@@ -2,7 +2,7 @@ import type { Instant } from "@mesh/input";
 import { NO_GROUP } from "../../model/flow-keys.ts";
 import type { Exec, Row, Rows } from "../database.ts";
 import type { FlowTransaction, RateStarts, WorkPause } from "../flow.ts";
-import { select } from "./builder.ts";
+import { select } from "./base/builder.ts";
 import { type ClaimStatements, GROUP } from "./claim-statements.ts";
 import { groupRecordOf } from "./group-limits.ts";
 

@@ -1,5 +1,5 @@
 import type { Columns } from "../database.ts";
-import type { SqlDialect } from "./dialect.ts";
+import type { SqlDialect } from "./base/dialect.ts";
 
 // The statements with which a claim and `whyJob` read a queue. Every index that they use begins
 // with the handler, so a queue that several handlers share is read once for each handler.

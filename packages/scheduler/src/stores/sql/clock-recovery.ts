@@ -10,9 +10,9 @@ import type { Row } from "../database.ts";
 import { isCutBySize } from "../listing.ts";
 import { emitter, type StoreWarning } from "../notifications.ts";
 import type { InternalStore } from "../store.ts";
-import { firstInstant, INDEX_ORDER } from "./builder.ts";
-import type { SqlDatabase, SqlDialect } from "./dialect.ts";
-import { jobOf } from "./job-rows.ts";
+import { firstInstant, INDEX_ORDER } from "./base/builder.ts";
+import type { SqlDatabase, SqlDialect } from "./base/dialect.ts";
+import { jobOf } from "./base/job-rows.ts";
 import { LISTED_COLUMNS, readListed } from "./large-jobs.ts";
 
 /**

@@ -1,9 +1,9 @@
 import type { Columns } from "../database.ts";
 import type { IndexedFailureGroup } from "../listing.ts";
 import type { InternalStore } from "../store.ts";
-import { INDEX_ORDER, select } from "./builder.ts";
-import type { SqlDatabase, SqlDialect } from "./dialect.ts";
-import { jobOf } from "./job-rows.ts";
+import { INDEX_ORDER, select } from "./base/builder.ts";
+import type { SqlDatabase, SqlDialect } from "./base/dialect.ts";
+import { jobOf } from "./base/job-rows.ts";
 import { COLUMNS_WITHOUT_ATTEMPTS } from "./large-jobs.ts";
 
 const CURSOR: Columns = [

@@ -1,8 +1,8 @@
 import type { Columns } from "../database.ts";
-import { fields, INDEX_ORDER, nameWithin } from "./builder.ts";
+import { fields, INDEX_ORDER, nameWithin } from "./base/builder.ts";
+import type { SqlDialect } from "./base/dialect.ts";
+import { JOB_COLUMNS, JOB_INSERT, JOB_KEY, WORK } from "./base/job-rows.ts";
 import { sameKeyAheadOf } from "./claim-statements.ts";
-import type { SqlDialect } from "./dialect.ts";
-import { JOB_COLUMNS, JOB_INSERT, JOB_KEY, WORK } from "./job-rows.ts";
 
 /**
  * How long the rows of `rate_starts` are kept after they expire. A claim that read the clock before

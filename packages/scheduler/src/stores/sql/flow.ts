@@ -21,14 +21,14 @@ import {
   rateChanges,
   withOverride,
 } from "../queue-directory.ts";
-import { fields, insert, recordOf, select } from "./builder.ts";
+import { fields, insert, recordOf, select } from "./base/builder.ts";
+import type { JobDriver, SqlDatabase } from "./base/dialect.ts";
+import { jobOf, keyRows, WORK } from "./base/job-rows.ts";
 import { claimOperations } from "./claim-operations.ts";
 import { claimStatements, GROUP, SCOPE } from "./claim-statements.ts";
-import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { flowStatements, HANDLER, KEY_LOCK, UNIQUE_KEY } from "./flow-statements.ts";
 import { findGroupLimits, sqlGroupLimits } from "./group-limits.ts";
 import { NEW_EDGE } from "./job-data-statements.ts";
-import { jobOf, keyRows, WORK } from "./job-rows.ts";
 import { type JobStatements, jobStatements } from "./job-statements.ts";
 import { insertRows, loadJobs, removeWithin, writeJobs } from "./jobs.ts";
 

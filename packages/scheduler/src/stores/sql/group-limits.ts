@@ -3,9 +3,9 @@ import { carryStarts, changeGroupLimits, groupRateChange } from "@mesh/concurren
 import type { Exec, Row } from "../database.ts";
 import type { FlowStore, GroupLimitsRecord, HandlerRecord, RateStarts, Scope } from "../flow.ts";
 import { queueLimitsOf } from "../queue-directory.ts";
-import { fields, INDEX_ORDER, select } from "./builder.ts";
+import { fields, INDEX_ORDER, select } from "./base/builder.ts";
+import type { JobDriver, SqlDatabase, SqlDialect } from "./base/dialect.ts";
 import { claimStatements, GROUP, SCOPE } from "./claim-statements.ts";
-import type { JobDriver, SqlDatabase, SqlDialect } from "./dialect.ts";
 
 type GroupLimitStore = Pick<FlowStore, "saveGroupLimits" | "groupLimits" | "listGroupLimits">;
 

@@ -1,9 +1,9 @@
 import type { Columns } from "../database.ts";
 import { LARGE_ENTRY_BYTES } from "../job-data.ts";
 import { parentMayRunSql } from "../needed-outcomes.ts";
-import { INDEX_ORDER } from "./builder.ts";
-import type { SqlDialect } from "./dialect.ts";
-import { JOB_KEY } from "./job-rows.ts";
+import { INDEX_ORDER } from "./base/builder.ts";
+import type { SqlDialect } from "./base/dialect.ts";
+import { JOB_KEY } from "./base/job-rows.ts";
 import { latestRunConditions } from "./latest-runs.ts";
 
 export const EDGE: Columns = [...JOB_KEY, ["afterId", "after_id", "text"]];

@@ -1,13 +1,13 @@
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import type { Edge, JobDataEntry, JobDataStore } from "../job-data.ts";
 import { HAS_NOTICES, mayAddNotice, notificationsOf } from "../notifications.ts";
-import { select } from "./builder.ts";
-import type { JobDriver, SqlDatabase } from "./dialect.ts";
-import { keyRows } from "./job-rows.ts";
+import { select } from "./base/builder.ts";
+import type { JobDriver, SqlDatabase } from "./base/dialect.ts";
+import { keyRows } from "./base/job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 import { removeWithin, writeAndWake } from "./jobs.ts";
-import { withDecodedName } from "./journal/reads.ts";
-import { entryWriteMethods } from "./journal/writes.ts";
+import { withDecodedName } from "./journal-reads.ts";
+import { entryWriteMethods } from "./journal-writes.ts";
 
 type ProgressRow = JobKey & Pick<JobRecord, "createdAt"> & Pick<JobDataEntry, "value">;
 

@@ -7,10 +7,10 @@ import {
   RUN_KEY,
   RUN_RESULT,
   SCHEDULE_KEY,
-} from "./builder.ts";
-import type { SqlDialect } from "./dialect.ts";
+} from "./base/builder.ts";
+import type { SqlDialect } from "./base/dialect.ts";
+import { JOB_COLUMNS, JOB_KEY, JOB_UPDATE, JOB_WRITE } from "./base/job-rows.ts";
 import { jobDataStatements } from "./job-data-statements.ts";
-import { JOB_COLUMNS, JOB_KEY, JOB_UPDATE, JOB_WRITE } from "./job-rows.ts";
 import { LISTED_COLUMNS } from "./large-jobs.ts";
 
 export type JobStatements = ReturnType<typeof jobStatements>;

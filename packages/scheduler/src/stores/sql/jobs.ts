@@ -13,9 +13,8 @@ import { entryOfDeleted, parentKeyOf } from "../needed-outcomes.ts";
 import { mayAddNotice, notificationsOf, worksOf } from "../notifications.ts";
 import type { InternalStore } from "../store.ts";
 import type { PendingWork } from "../wakes.ts";
-import { firstInstant, LEDGER, RUN_KEY, RUN_RESULT, SCHEDULE_KEY, select } from "./builder.ts";
-import type { JobDriver, SqlDatabase } from "./dialect.ts";
-import { JOB_STATUS, PARENT_ENTRY } from "./job-data-statements.ts";
+import { firstInstant, LEDGER, RUN_KEY, RUN_RESULT, SCHEDULE_KEY, select } from "./base/builder.ts";
+import type { JobDriver, SqlDatabase } from "./base/dialect.ts";
 import {
   insertOf,
   JOB_INSERT,
@@ -24,7 +23,8 @@ import {
   jobOf,
   keyRows,
   updateOf,
-} from "./job-rows.ts";
+} from "./base/job-rows.ts";
+import { JOB_STATUS, PARENT_ENTRY } from "./job-data-statements.ts";
 import { type JobStatements, jobStatements } from "./job-statements.ts";
 import { readListed } from "./large-jobs.ts";
 import { newestJobs } from "./manage.ts";

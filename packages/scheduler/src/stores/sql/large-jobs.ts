@@ -8,9 +8,9 @@ import { bytesOf } from "../../model/sizes.ts";
 import type { Row } from "../database.ts";
 import { LARGE_BYTES, MAX_LIST_BYTES } from "../listing.ts";
 import type { InternalStore } from "../store.ts";
-import { select } from "./builder.ts";
-import type { SqlDatabase } from "./dialect.ts";
-import { JOB_COLUMNS, JOB_KEY, jobOf, keyRows } from "./job-rows.ts";
+import { select } from "./base/builder.ts";
+import type { SqlDatabase } from "./base/dialect.ts";
+import { JOB_COLUMNS, JOB_KEY, jobOf, keyRows } from "./base/job-rows.ts";
 
 /** The total size of large Jobs at which one read by key stops. */
 const READ_BYTES = 8 * 2 ** 20;

@@ -9,9 +9,9 @@ import type {
   Trouble,
 } from "../listing.ts";
 import type { InternalStore } from "../store.ts";
-import { INDEX_ORDER, LEDGER, recordOf, SCHEDULE, SCHEDULE_KEY } from "./builder.ts";
-import type { SqlDatabase, SqlDialect } from "./dialect.ts";
-import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "./job-rows.ts";
+import { INDEX_ORDER, LEDGER, recordOf, SCHEDULE, SCHEDULE_KEY } from "./base/builder.ts";
+import type { SqlDatabase, SqlDialect } from "./base/dialect.ts";
+import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "./base/job-rows.ts";
 import { LISTED_COLUMNS, readListed } from "./large-jobs.ts";
 import { LEDGER_FIELDS, SCHEDULE_FIELDS } from "./schedule-statements.ts";
 

@@ -6,9 +6,9 @@ import type { JobDataEntry } from "../job-data.ts";
 import { HAS_NOTICES } from "../notifications.ts";
 import type { Mailbox } from "../waits.ts";
 import { deadlineNameOf, entryNameOf, MAX_UNREAD, unreadMessageOf } from "../waits.ts";
-import { INDEX_ORDER, nameWithin, select } from "./builder.ts";
-import type { SqlDatabase, SqlDialect } from "./dialect.ts";
-import { JOB_COLUMNS, JOB_KEY, jobOf, keyRows } from "./job-rows.ts";
+import { INDEX_ORDER, nameWithin, select } from "./base/builder.ts";
+import type { SqlDatabase, SqlDialect } from "./base/dialect.ts";
+import { JOB_COLUMNS, JOB_KEY, jobOf, keyRows } from "./base/job-rows.ts";
 import { GUARD } from "./postgres-dialect.ts";
 import type { SqlWakes } from "./wakes.ts";
 

@@ -14,9 +14,9 @@ import {
   type ManageStore,
   type StatusCount,
 } from "../listing.ts";
-import { INDEX_ORDER, select } from "./builder.ts";
-import type { SqlDatabase, SqlDialect } from "./dialect.ts";
-import { jobOf } from "./job-rows.ts";
+import { INDEX_ORDER, select } from "./base/builder.ts";
+import type { SqlDatabase, SqlDialect } from "./base/dialect.ts";
+import { jobOf } from "./base/job-rows.ts";
 import {
   COLUMNS_WITHOUT_ATTEMPTS,
   LISTED_COLUMNS,

@@ -4,7 +4,7 @@
 
 import { StoreError } from "../../errors/errors.ts";
 import type { Row } from "../database.ts";
-import { nameWithin } from "./builder.ts";
+import { nameWithin } from "./base/builder.ts";
 
 /** One schema change. Its number, or step, is its position in a list, starting at 1. */
 export interface Migration {

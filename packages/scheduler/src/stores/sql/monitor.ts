@@ -11,10 +11,10 @@ import {
   rollupKey,
   SHUFFLE,
 } from "../monitor.ts";
-import { INDEX_ORDER, select } from "./builder.ts";
+import { INDEX_ORDER, select } from "./base/builder.ts";
+import type { SqlDatabase, SqlDialect } from "./base/dialect.ts";
+import { WORK } from "./base/job-rows.ts";
 import { sameKeyAheadOf } from "./claim-statements.ts";
-import type { SqlDatabase, SqlDialect } from "./dialect.ts";
-import { WORK } from "./job-rows.ts";
 import { LISTED_COLUMNS, readListed } from "./large-jobs.ts";
 
 const ROLLUP: Columns = [

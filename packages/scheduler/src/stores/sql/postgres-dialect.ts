@@ -1,8 +1,8 @@
 import { sumOf } from "../../model/collections.ts";
 import type { Columns, Exec } from "../database.ts";
-import { INDEX_ORDER } from "./builder.ts";
-import type { CensusSql, Listing, OutcomeHold, SqlDialect } from "./dialect.ts";
-import { JOB_INSERT, WORK } from "./job-rows.ts";
+import { INDEX_ORDER } from "./base/builder.ts";
+import type { CensusSql, Listing, OutcomeHold, SqlDialect } from "./base/dialect.ts";
+import { JOB_INSERT, WORK } from "./base/job-rows.ts";
 import { where } from "./lists.ts";
 
 /**

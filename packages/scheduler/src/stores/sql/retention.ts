@@ -1,8 +1,8 @@
 import { isCutBySize } from "../listing.ts";
 import type { InternalStore } from "../store.ts";
-import { firstInstant, INDEX_ORDER } from "./builder.ts";
-import type { ExpiryDriver, SqlDatabase, SqlDialect } from "./dialect.ts";
-import { IS_FINISHED, IS_UNFINISHED } from "./job-rows.ts";
+import { firstInstant, INDEX_ORDER } from "./base/builder.ts";
+import type { ExpiryDriver, SqlDatabase, SqlDialect } from "./base/dialect.ts";
+import { IS_FINISHED, IS_UNFINISHED } from "./base/job-rows.ts";
 import { LISTED_COLUMNS, readListed } from "./large-jobs.ts";
 import { latestRunConditions } from "./latest-runs.ts";
 

@@ -9,9 +9,9 @@ import {
   SCHEDULE_DECIDED,
   SCHEDULE_EDITED,
   SCHEDULE_KEY,
-} from "./builder.ts";
-import type { SqlDialect } from "./dialect.ts";
-import { JOB_COLUMNS, JOB_KEY } from "./job-rows.ts";
+} from "./base/builder.ts";
+import type { SqlDialect } from "./base/dialect.ts";
+import { JOB_COLUMNS, JOB_KEY } from "./base/job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 
 /** A schedule, and the times before which its ledger rows and its evidence expire. */

@@ -26,9 +26,9 @@ import {
   SCHEDULE,
   SCHEDULE_KEY,
   select,
-} from "./builder.ts";
-import type { JobDriver, SqlDatabase, SqlDialect } from "./dialect.ts";
-import { insertOf, JOB_INSERT, jobOf, keyRows } from "./job-rows.ts";
+} from "./base/builder.ts";
+import type { JobDriver, SqlDatabase, SqlDialect } from "./base/dialect.ts";
+import { insertOf, JOB_INSERT, jobOf, keyRows } from "./base/job-rows.ts";
 import { writeJobs } from "./jobs.ts";
 import {
   CUTOFFS,

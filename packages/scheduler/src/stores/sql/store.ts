@@ -1,13 +1,13 @@
 import type { JobKey } from "../../model/records.ts";
 import { type InternalStore, LOCAL_CLOCK } from "../store.ts";
-import { select } from "./builder.ts";
+import { select } from "./base/builder.ts";
+import type { JobDriver, SqlDatabase } from "./base/dialect.ts";
+import { keyRows } from "./base/job-rows.ts";
 import { clockRecovery, watchedClock } from "./clock-recovery.ts";
-import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { failureGroupMethods } from "./failure-groups.ts";
 import { sqlFlow } from "./flow.ts";
 import { sqlJobData } from "./job-data.ts";
 import { jobDataStatements } from "./job-data-statements.ts";
-import { keyRows } from "./job-rows.ts";
 import { jobMethods } from "./jobs.ts";
 import { largeSizesReader } from "./large-jobs.ts";
 import { listMethods } from "./lists.ts";

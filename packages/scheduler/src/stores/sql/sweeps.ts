@@ -1,8 +1,8 @@
 import type { Instant } from "@mesh/input";
 import type { SweepPage, SweepPosition, SweepQuery, SweepStore } from "../sweeps.ts";
-import { INDEX_ORDER, select } from "./builder.ts";
-import type { SqlDatabase, SqlDialect } from "./dialect.ts";
-import { IS_CLAIMED } from "./job-rows.ts";
+import { INDEX_ORDER, select } from "./base/builder.ts";
+import type { SqlDatabase, SqlDialect } from "./base/dialect.ts";
+import { IS_CLAIMED } from "./base/job-rows.ts";
 
 /**
  * The store's part of the retention sweep, which finds finished Jobs whose stored expiry is later

@@ -1,12 +1,12 @@
 import type { JobKey } from "../../model/records.ts";
 import { DELETED_CHILD } from "../needed-outcomes.ts";
 import type { WaitStore } from "../waits.ts";
-import { INDEX_ORDER, select } from "./builder.ts";
-import type { SqlDatabase, SqlDialect } from "./dialect.ts";
-import { JOB_KEY, keyRows } from "./job-rows.ts";
+import { INDEX_ORDER, select } from "./base/builder.ts";
+import type { SqlDatabase, SqlDialect } from "./base/dialect.ts";
+import { JOB_KEY, keyRows } from "./base/job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
-import { journalReadMethods } from "./journal/reads.ts";
-import { waitWriteMethods } from "./journal/writes.ts";
+import { journalReadMethods } from "./journal-reads.ts";
+import { waitWriteMethods } from "./journal-writes.ts";
 import { LISTED_COLUMNS, readListed } from "./large-jobs.ts";
 
 /** The children and messages of a running Job, on a SQL database. */

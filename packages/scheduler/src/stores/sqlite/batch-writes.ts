@@ -1,7 +1,7 @@
 import type { JobWrite } from "../../model/records.ts";
 import type { Columns, Exec, Row } from "../database.ts";
-import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
-import { isFirstSuccess, isFresh, JOB_INSERT, JOB_UPDATE } from "../sql/job-rows.ts";
+import type { JobDriver, SqlDatabase } from "../sql/base/dialect.ts";
+import { isFirstSuccess, isFresh, JOB_INSERT, JOB_UPDATE } from "../sql/base/job-rows.ts";
 import { jobStatements } from "../sql/job-statements.ts";
 import { writeRows } from "../sql/jobs.ts";
 import { ONE_ROW } from "./statement.ts";

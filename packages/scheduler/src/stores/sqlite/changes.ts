@@ -8,7 +8,7 @@ import { realTimers } from "../../model/real-timers.ts";
 import type { QueuedWork } from "../../model/records.ts";
 import type { Exec } from "../database.ts";
 import { HAS_NOTICES, type NewsListener, pauseNotice } from "../notifications.ts";
-import { select } from "../sql/builder.ts";
+import { select } from "../sql/base/builder.ts";
 import { jobStatements } from "../sql/job-statements.ts";
 import { SQLITE_DIALECT } from "./dialect.ts";
 

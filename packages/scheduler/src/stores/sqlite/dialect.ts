@@ -1,5 +1,5 @@
 import { isSearch } from "../listing.ts";
-import type { CensusSql, Listing, SqlDialect } from "../sql/dialect.ts";
+import type { CensusSql, Listing, SqlDialect } from "../sql/base/dialect.ts";
 import { ONE_ROW } from "./statement.ts";
 
 const BY_STATUS = "mesh_jobs indexed by mesh_jobs_by_status";

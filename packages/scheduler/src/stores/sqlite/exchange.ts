@@ -12,12 +12,12 @@ import {
   type TurnEnd,
   type TurnPage,
 } from "../local-picks.ts";
-import { firstInstant, select } from "../sql/builder.ts";
+import { firstInstant, select } from "../sql/base/builder.ts";
+import type { JobDriver, SqlDatabase } from "../sql/base/dialect.ts";
+import { takenJob } from "../sql/base/job-rows.ts";
 import { claimOperations } from "../sql/claim-operations.ts";
 import { claimStatements } from "../sql/claim-statements.ts";
-import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
 import { HAS_ENDED } from "../sql/job-data-statements.ts";
-import { takenJob } from "../sql/job-rows.ts";
 import { readUsage } from "../usage.ts";
 import { resultWriter } from "./batch-writes.ts";
 import { CLAIM, pickStatements } from "./claim-statements.ts";

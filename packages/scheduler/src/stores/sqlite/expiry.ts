@@ -2,10 +2,10 @@ import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord, KeptJobs } from "../../model/records.ts";
 import type { Database, Row, Statement } from "../database.ts";
-import { keptValues } from "../sql/builder.ts";
-import type { ExpiryDriver } from "../sql/dialect.ts";
+import { keptValues } from "../sql/base/builder.ts";
+import type { ExpiryDriver } from "../sql/base/dialect.ts";
+import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../sql/base/job-rows.ts";
 import { isHeld } from "../sql/job-data-statements.ts";
-import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
 import { latestRunConditions } from "../sql/latest-runs.ts";
 import { HOLD_MS } from "../waits.ts";
 

@@ -1,5 +1,5 @@
 import type { Row } from "../database.ts";
-import { isRows, storable } from "../sql/builder.ts";
+import { isRows, storable } from "../sql/base/builder.ts";
 
 /** The methods that the store needs from `node:sqlite` or a compatible driver. */
 export interface SqliteDatabase {

@@ -1,8 +1,8 @@
 import { DatabaseSync } from "node:sqlite";
 import { expect, it } from "vitest";
 import { migrationSql } from "../../../src/sqlite.ts";
+import type { SqlDatabase } from "../../../src/stores/sql/base/dialect.ts";
 import { claimStatements } from "../../../src/stores/sql/claim-statements.ts";
-import type { SqlDatabase } from "../../../src/stores/sql/dialect.ts";
 import { flowStatements } from "../../../src/stores/sql/flow-statements.ts";
 import { jobStatements } from "../../../src/stores/sql/job-statements.ts";
 import { listStatements } from "../../../src/stores/sql/lists.ts";

@@ -5,6 +5,7 @@ import { performance } from "node:perf_hooks";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { realTimers } from "../../../src/model/real-timers.ts";
 import { migrationSql } from "../../../src/sqlite.ts";
+import { HAS_NOTICES } from "../../../src/stores/notifications.ts";
 import { quietPeriods } from "../../../src/stores/sqlite/quiet-periods.ts";
 import { claimJobs } from "../../support/claims.ts";
 import { serviceOn } from "../../support/dashboard.ts";
@@ -163,6 +164,7 @@ it("a log that has grown large is emptied before the next write", async () => {
 it("commits of others are announced, and heartbeats do not ask for heartbeats", async () => {
   const { store, other } = await withOneJob();
   await claimJobs(store, { works: ["a"], worker: "w", limit: 1, leaseMs: 60_000 });
+  const JOBS = `jobs,${HAS_NOTICES}`;
   const seen: string[] = [];
   onTestFinished(store.onNews((topic, works) => void seen.push([topic, works].join())));
   const topicsAfter = async (sql: string): Promise<string[]> => {
@@ -171,7 +173,7 @@ it("commits of others are announced, and heartbeats do not ask for heartbeats", 
     return seen.splice(0).filter((topic) => /^(jobs|changes)/.test(topic));
   };
   await topicsAfter("create table orders (id)");
-  expect(await topicsAfter("update mesh_jobs set lease_expires_at = 9e12")).toEqual(["jobs,"]);
+  expect(await topicsAfter("update mesh_jobs set lease_expires_at = 9e12")).toEqual([JOBS]);
   for (const sql of [
     "update mesh_jobs set version = version + 1, history = '{}'",
     "insert into mesh_handlers (work) values ('b')",
@@ -179,10 +181,10 @@ it("commits of others are announced, and heartbeats do not ask for heartbeats", 
     "update mesh_handlers set override = '{}'",
     "insert into mesh_workers values ('w', 'host', 1, '[]', 1, 1, 1, 2)",
   ]) {
-    expect(await topicsAfter(sql)).toEqual(["jobs,", "changes,"]);
+    expect(await topicsAfter(sql)).toEqual([JOBS, "changes,"]);
   }
   const release = "update mesh_jobs set worker = null, lease_expires_at = null, due_at = 1";
-  expect(await topicsAfter(release)).toContain("jobs,a");
+  expect(await topicsAfter(release)).toContain(`jobs,a,${HAS_NOTICES}`);
 });
 
 describe("migrate: false", () => {

@@ -1,4 +1,4 @@
-import { quoteName } from "../../sql/builder.ts";
+import { quoteName } from "../../sql/base/builder.ts";
 import type { WithLargeTable } from "../migrator/deferred.ts";
 import type { PostgresMigration, PostgresMigrations } from "../migrator/script.ts";
 import { createTables } from "./001-create-tables.ts";

@@ -4,7 +4,7 @@
 // SQL comment holds the last step of the release that deferred the work, so that an earlier release
 // does not declare that work finished.
 
-import { quoteName } from "../../sql/builder.ts";
+import { quoteName } from "../../sql/base/builder.ts";
 import { type Index, indexesOf, type Migration } from "../../sql/migrate.ts";
 import { lockTables } from "./table-lock.ts";
 

@@ -1,4 +1,4 @@
-import { quoteName } from "../../sql/builder.ts";
+import { quoteName } from "../../sql/base/builder.ts";
 import type { MigrationTarget } from "../../sql/migrate.ts";
 import {
   type Deferrable,

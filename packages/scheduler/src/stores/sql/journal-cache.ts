@@ -2,8 +2,8 @@
 // new entries. The database compares a checksum of the kept rows in the statement that reads the
 // others, and returns all rows if one was overwritten, added or deleted, by any process.
 
-import { sumOf } from "../../../model/collections.ts";
-import type { JournalRow } from "../../waits.ts";
+import { sumOf } from "../../model/collections.ts";
+import type { JournalRow } from "../waits.ts";
 
 const MAX_BYTES = 32 * 2 ** 20;
 /** A smaller journal costs too little to read. */

@@ -1,10 +1,10 @@
 import type { Instant } from "@mesh/input";
-import { isSorted } from "../../model/flow-keys.ts";
-import { parentOf } from "../../model/job-state.ts";
-import { inPhase, leasedUntil, unclaimed, wakingAt } from "../../model/phase.ts";
-import type { JobKey, JobRecord, Position } from "../../model/records.ts";
-import type { Columns, Row, Rows } from "../database.ts";
-import type { ReservedJob } from "../exchange.ts";
+import { isSorted } from "../../../model/flow-keys.ts";
+import { parentOf } from "../../../model/job-state.ts";
+import { inPhase, leasedUntil, unclaimed, wakingAt } from "../../../model/phase.ts";
+import type { JobKey, JobRecord, Position } from "../../../model/records.ts";
+import type { Columns, Row, Rows } from "../../database.ts";
+import type { ReservedJob } from "../../exchange.ts";
 
 // The jobs table has no column for a Job's phase, which follows from the columns that are set. Its
 // `wake_at` is the deadline of a pending or running Job, and the deletion time of any other.

@@ -1,11 +1,11 @@
 // The reads of a running handler: its journal, its messages, and the state of its children.
 
 import type { JobWaitFor } from "@mesh/jobs";
-import { type JobRecord, keyText } from "../../../model/records.ts";
-import { callPrefixOf } from "../../../model/waits.ts";
-import { hasFailed } from "../../child-summaries.ts";
-import type { Columns, Row, Statement } from "../../database.ts";
-import type { JobDataEntry } from "../../job-data.ts";
+import { type JobRecord, keyText } from "../../model/records.ts";
+import { callPrefixOf } from "../../model/waits.ts";
+import { hasFailed } from "../child-summaries.ts";
+import type { Columns, Row, Statement } from "../database.ts";
+import type { JobDataEntry } from "../job-data.ts";
 import {
   type AwaitedFacts,
   awaitedNamesOf,
@@ -17,12 +17,12 @@ import {
   type ParentCall,
   unreadMessageOf,
   type WaitStore,
-} from "../../waits.ts";
-import { INDEX_ORDER } from "../builder.ts";
-import { sqlChildSummaries, summariesOf } from "../child-summaries.ts";
-import type { SqlDatabase, SqlDialect } from "../dialect.ts";
-import { JOB_KEY } from "../job-rows.ts";
-import { journalCache, NO_ROWS, type StampedRow, withRows } from "./cache.ts";
+} from "../waits.ts";
+import { INDEX_ORDER } from "./base/builder.ts";
+import type { SqlDatabase, SqlDialect } from "./base/dialect.ts";
+import { JOB_KEY } from "./base/job-rows.ts";
+import { sqlChildSummaries, summariesOf } from "./child-summaries.ts";
+import { journalCache, NO_ROWS, type StampedRow, withRows } from "./journal-cache.ts";
 
 const CALL: Columns = [...JOB_KEY, ["call", "call", "text"]];
 

@@ -2,18 +2,18 @@
 // applies only to the version of the Job that the worker has read. The first statement of a round
 // trip locks that version, so all of them apply or none does.
 
-import { factsOf } from "../../../model/job-state.ts";
-import { type JobRecord, keyText } from "../../../model/records.ts";
-import type { Columns, Results, Row, Statement } from "../../database.ts";
-import type { EntryWrite, JobDataEntry, JobDataStore } from "../../job-data.ts";
-import { worksOf } from "../../notifications.ts";
-import { entryNameOf, type WaitStore } from "../../waits.ts";
-import { INDEX_ORDER } from "../builder.ts";
-import type { SqlDatabase, SqlDialect } from "../dialect.ts";
-import { flowStatements } from "../flow-statements.ts";
-import { JOB_KEY, keyRows } from "../job-rows.ts";
-import { jobStatements } from "../job-statements.ts";
-import { insertRows } from "../jobs.ts";
+import { factsOf } from "../../model/job-state.ts";
+import { type JobRecord, keyText } from "../../model/records.ts";
+import type { Columns, Results, Row, Statement } from "../database.ts";
+import type { EntryWrite, JobDataEntry, JobDataStore } from "../job-data.ts";
+import { worksOf } from "../notifications.ts";
+import { entryNameOf, type WaitStore } from "../waits.ts";
+import { INDEX_ORDER } from "./base/builder.ts";
+import type { SqlDatabase, SqlDialect } from "./base/dialect.ts";
+import { JOB_KEY, keyRows } from "./base/job-rows.ts";
+import { flowStatements } from "./flow-statements.ts";
+import { jobStatements } from "./job-statements.ts";
+import { insertRows } from "./jobs.ts";
 
 const ENTRY: Columns = [
   ...JOB_KEY,

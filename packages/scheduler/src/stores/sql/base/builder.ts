@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
-import type { KeptJobs } from "../../model/records.ts";
-import type { Columns, Dialect, Exec, Row, Rows, Statement } from "../database.ts";
+import type { KeptJobs } from "../../../model/records.ts";
+import type { Columns, Dialect, Exec, Row, Rows, Statement } from "../../database.ts";
 
 // The column lists and fragments of the shared SQL.
 

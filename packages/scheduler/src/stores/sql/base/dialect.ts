@@ -2,12 +2,12 @@
 // them, and never tests which database it runs on.
 
 import type { Instant } from "@mesh/input";
-import type { JobKey, JobRecord, KeptJobs } from "../../model/records.ts";
-import type { Columns, Database, Dialect, Exec, Row, Statement } from "../database.ts";
-import type { Exchange } from "../exchange.ts";
-import type { NewEdge } from "../job-data.ts";
-import type { JobScan } from "../listing.ts";
-import type { InsertOptions, InternalStore } from "../store.ts";
+import type { JobKey, JobRecord, KeptJobs } from "../../../model/records.ts";
+import type { Columns, Database, Dialect, Exec, Row, Statement } from "../../database.ts";
+import type { Exchange } from "../../exchange.ts";
+import type { NewEdge } from "../../job-data.ts";
+import type { JobScan } from "../../listing.ts";
+import type { InsertOptions, InternalStore } from "../../store.ts";
 
 /** A database connection with the full SQL dialect. */
 export interface SqlDatabase extends Database, SqlDialect {
