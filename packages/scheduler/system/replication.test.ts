@@ -233,9 +233,14 @@ describe.each(Object.entries(ENDINGS))("without the standby, and with %s", (_, e
     };
     const { scheduler } = await open(work, ({ jobData }) => ({
       jobData: {
-        tryWriteSteps(writes) {
+        // A shared write skips the Job while a heartbeat has locked it, which is no outcome.
+        async tryWriteSteps(writes) {
           const result = jobData.tryWriteSteps(writes);
-          void outcomeOf(result).then((outcome) => outcomes.push(outcome));
+          const isSkipped = await result.then(
+            ([isStored]) => !isStored,
+            () => false,
+          );
+          if (!isSkipped) outcomes.push(await outcomeOf(result));
           return result;
         },
       },

@@ -104,6 +104,8 @@ describe.skipIf(!serverUrl)("debounce across stores", () => {
     await queue.enqueue([edit("first")]);
     await queue.start(1, { leaseSeconds: 600 });
     await queue.expectRunning("first");
+    // The first upkeep of a worker would renew this lease.
+    await expect.poll(() => queue.count("sweeps"), WAIT).toBe(1);
     await queue.admin.query(`update ${queue.schema}.jobs set lease_expires_at = 1`);
     await queue.start(1);
     await queue.expectRunning("first", "first");
