@@ -32,7 +32,7 @@ const sections: readonly Section[] = [
       workers worker-failures
       postgres postgres-schema postgres-operations sqlite sql
       dashboard using-the-dashboard nestjs nextjs observability testing troubleshooting
-      migrating api-equivalents bullmq`,
+      migrating bullmq`,
   },
   {
     text: "Fleet",

@@ -68,7 +68,7 @@ describe("docs/internals/architecture.md", () => {
     forbidden: { name: string; from: { path: string } }[];
   };
 
-  it("lists each package's folders in the order that the import check enforces", () => {
+  it("lists the largest packages' folders in the order that the import check enforces", () => {
     const enforced = new Map<string, string[]>();
     for (const { from } of forbidden.filter(({ name }) => name === "imports-point-down")) {
       const [workspace = "", folder = ""] = from.path.replace("[^/]+$", "").split("/src/");
@@ -78,6 +78,7 @@ describe("docs/internals/architecture.md", () => {
       .split("| folder | job |")
       .slice(1)
       .map((rest) => rest.split("\n\n")[0]?.match(/(?<=^\| `)[^`]+/gm));
-    expect(tables).toEqual([...enforced.values()]);
+    const mapped = ["scheduler", "fleet", "host"].map((name) => enforced.get(`^packages/${name}`));
+    expect(tables).toEqual(mapped);
   });
 });

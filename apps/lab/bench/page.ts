@@ -28,6 +28,7 @@ const PAGE = new URL("../../../docs/reference/benchmarks/features.md", import.me
 const INTRODUCTION = `# The scheduler's features
 
 Each feature is timed at a usual size N and at ten times that, beside the fastest measured peer that has it.
+A cell such as 7.12 → 3.17 has the figure at N, and then that at ten times N.
 To repeat the measurements, install PostgreSQL and Redis, and run these commands in the repository's root:
 
 \`\`\`sh
@@ -41,7 +42,7 @@ npm run bench:features -- --help       # the options, and the names of the rows
 | PostgreSQL, SQLite | Mesh's milliseconds per unit; a time that grows with N shows work that is not linear |
 | round trips, kB read | per unit on PostgreSQL, counted on the sockets of the worker and the caller, including background work; pipelined statements count once |
 | plain waits | the time on PostgreSQL, divided by that of \`plain-wait\`, or of \`plain-wait-remote\` if the caller is in another process |
-| fastest peer | its milliseconds per unit, and its round trips if it uses PostgreSQL |
+| fastest peer | the one that is fastest at ten times N: its milliseconds per unit, and its round trips if it uses PostgreSQL |
 | ratio | Mesh's time on PostgreSQL, divided by the peer's; below 1, Mesh is faster |
 
 A figure is the median of interleaved runs, each on new storage, and each run checks its result.
@@ -70,13 +71,11 @@ export function renderSection(
   results: Results,
   sizeOf: (feature: Feature, factor: number) => number,
 ): string {
-  const rows = features.flatMap((feature) =>
-    [1, 10].map((factor) => [
-      factor === 1 ? `\`${feature.name}\`: ${feature.unit}` : "",
-      formatNumber(sizeOf(feature, factor)),
-      ...cellsOf(feature, results, factor),
-    ]),
-  );
+  const rows = features.map((feature) => [
+    `\`${feature.name}\`: ${feature.unit}`,
+    formatNumber(sizeOf(feature, 1)),
+    ...cellsOf(feature, results),
+  ]);
   const isFilled = (_: string, column: number): boolean => rows.some((row) => row[column] !== "–");
   const filled = rows.map((row) => row.filter(isFilled));
   return [heading, note, table(HEADER.filter(isFilled), filled)].join("\n\n");
@@ -88,27 +87,38 @@ export function publish(text: string): void {
   writeFileSync(PAGE, updatePage(readFileSync(PAGE, "utf8"), text, layout));
 }
 
-function cellsOf(feature: Feature, results: Results, factor: number): readonly string[] {
-  const of = (system: System): Outcome | undefined => results(feature.name, system, factor);
-  const cell = (system: System): string => {
-    const outcome = of(system);
-    return typeof outcome === "string" ? outcome : format(figureOf(outcome));
-  };
-  const ours = of("postgres");
+function cellsOf(feature: Feature, results: Results): readonly string[] {
+  const of = (system: System, factor: number) => results(feature.name, system, factor);
+  const time = (system: System): string =>
+    atBothSizes((factor) => {
+      const outcome = of(system, factor);
+      return typeof outcome === "string" ? outcome : format(figureOf(outcome));
+    });
+  const usage = (system: System, field: keyof Usage): string =>
+    atBothSizes((factor) => format(figureOf(of(system, factor), field)));
+  const ratioTo = (other: (factor: number) => Outcome | undefined): string =>
+    atBothSizes((factor) => format(figureOf(of("postgres", factor)) / figureOf(other(factor))));
   const yardstick = feature.yardstick ? results(feature.yardstick, "postgres", 10) : undefined;
+  const rank = (system: System): number => figureOf(of(system, 10)) || Infinity;
   const [peer] = peersOf(feature)
-    .filter(of)
-    .toSorted((a, b) => (figureOf(of(a)) || Infinity) - (figureOf(of(b)) || Infinity));
-  const peerTrips = peer && figureOf(of(peer), "roundTrips");
+    .filter((system) => of(system, 1))
+    .toSorted((a, b) => rank(a) - rank(b));
+  const peerFigures = peer ? [time(peer), usage(peer, "roundTrips")] : [];
   return [
-    of("memory") ? `${cell("memory")} in memory` : cell("postgres"),
-    format(figureOf(ours, "roundTrips")),
-    format(figureOf(ours, "kilobytes")),
-    format(figureOf(ours) / figureOf(yardstick)),
-    cell("sqlite"),
-    peer ? `${PEER_TITLES[peer]}: ${cell(peer)}${peerTrips ? `; ${format(peerTrips)}` : ""}` : "–",
-    format(figureOf(ours) / figureOf(peer && of(peer))),
+    of("memory", 1) ? `${time("memory")} in memory` : time("postgres"),
+    usage("postgres", "roundTrips"),
+    usage("postgres", "kilobytes"),
+    ratioTo(() => yardstick),
+    time("sqlite"),
+    peer ? `${PEER_TITLES[peer]}: ${peerFigures.filter((cell) => cell !== "–").join("; ")}` : "–",
+    ratioTo((factor) => peer && of(peer, factor)),
   ];
+}
+
+/** Returns the cell with the figures at the usual size and at ten times that, or a dash for none. */
+function atBothSizes(figureAt: (factor: number) => string): string {
+  const figures = [1, 10].map(figureAt);
+  return figures.every((figure) => figure === "–") ? "–" : figures.join(" → ");
 }
 
 /** Returns the median, or NaN without samples. */

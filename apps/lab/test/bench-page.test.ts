@@ -34,13 +34,12 @@ it("a row compares the median with the fastest peer that finished, and reports a
   };
   const text = renderSection(
     { name: "waits", heading: "## Waits", note: "", features: [feature] },
-    (_, system) => outcomes[system],
+    (_, system, factor) => (system === "postgres" && factor === 10 ? runs(1) : outcomes[system]),
     ({ size }, factor) => size * factor,
   );
-  expect(text.split("\n").slice(-4)).toEqual([
+  expect(text.split("\n").slice(-3)).toEqual([
     "| feature | N | PostgreSQL | round trips | SQLite | fastest peer | ratio |",
     "| --- | --- | --- | --- | --- | --- | --- |",
-    "| `send`: a message | 5 | 3 | 4 | timed out | DBOS: 2; 4 | 1.5 |",
-    "|  | 50 | 3 | 4 | timed out | DBOS: 2; 4 | 1.5 |",
+    "| `send`: a message | 5 | 3 → 1 | 4 → 4 | timed out → timed out | DBOS: 2 → 2; 4 → 4 | 1.5 → 0.5 |",
   ]);
 });

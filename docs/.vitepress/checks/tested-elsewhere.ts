@@ -12,7 +12,6 @@ export const testedElsewhere: Readonly<Record<string, string>> = {
   "docs/library/production.md": "packages/scheduler/system/production-worker.test.ts",
   "docs/library/tutorial.md": "apps/lab/system/tutorial.test.ts",
   "docs/library/transaction-recipes.md": "packages/scheduler/system/recipes.test.ts",
-  "docs/library/transactions.md": "packages/scheduler/test/docs/readme.test.ts",
 };
 
 /** A page is exempt only while its test exists and names it. */

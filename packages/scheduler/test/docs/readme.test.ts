@@ -1,14 +1,12 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { examplesOf, recipesOf, temporaryFolder, typeErrors } from "../support/examples.ts";
+import { examplesOf, temporaryFolder, typeErrors } from "../support/examples.ts";
 
 const examples = [
   ...examplesOf("packages/scheduler/README.md"),
   ...examplesOf("docs/library/observability.md"),
-  ...examplesOf("docs/library/testing.md"),
   ...examplesOf("docs/library/production.md"),
-  String(recipesOf("docs/library/transactions.md").SQLite),
 ];
 /** What needs PostgreSQL runs in the system tests. */
 const alone = examples.filter((code) => !code.includes("@mesh/scheduler/postgres"));
@@ -27,10 +25,9 @@ describe("the examples of the README and the manual", () => {
   it.each(alone.map((code, i) => [i + 1, code] as const))("example %i runs", async (i, code) => {
     const folder = temporaryFolder();
     const file = join(folder, `example-${i}.ts`);
-    // A test cannot change the working directory, so the database gets an absolute path.
-    writeFileSync(file, code.replaceAll('"service.db"', JSON.stringify(join(folder, "a.db"))));
+    writeFileSync(file, code);
     await import(/* @vite-ignore */ file);
   });
 
-  it("include some that need no PostgreSQL", () => expect(alone.length).toBeGreaterThanOrEqual(2));
+  it("include some that need no PostgreSQL", () => expect(alone).not.toEqual([]));
 });

@@ -7,7 +7,21 @@ import type { Scheduler } from "../../src/index.ts";
 import { recipesOf, temporaryFolder, typeErrors } from "../support/examples.ts";
 import { expectDashboardAt, MOUNTS, type Send } from "../support/mounts.ts";
 
-const { Authorization: shared = "", ...frameworks } = recipesOf("docs/library/dashboard.md");
+const { Authorization: shared = "", ...shown } = recipesOf("docs/library/dashboard.md");
+
+/** The guide's examples, and the two mounts that it describes in words. */
+const frameworks: Readonly<Record<string, string>> = {
+  ...shown,
+  NestJS: `import { toExpress } from "@mesh/scheduler";
+    import { NestFactory } from "@nestjs/core";
+    import { AppModule } from "./app.module.ts";
+    import { scheduler } from "./scheduler.ts";
+    export const app = await NestFactory.create(AppModule);
+    app.use("/jobs", toExpress(scheduler.handler));`,
+  "Next.js": `import { scheduler } from "./scheduler.ts";
+    export const GET = scheduler.handler;
+    export const POST = scheduler.handler;`,
+};
 
 /** The project files that the examples import. */
 const own = {
@@ -39,9 +53,7 @@ const reach: Readonly<Record<string, (example: never) => Promise<Send>>> = {
     return serve(app.routing);
   },
   Hono: async ({ app }: { app: { request: Send } }) => app.request,
-  async "Next.js and other routers with a function for each method"(
-    methods: Record<string, (request: Request) => Promise<Response>>,
-  ) {
+  async "Next.js"(methods: Record<string, (request: Request) => Promise<Response>>) {
     return (path, init) => {
       const handle = methods[init.method ?? "GET"] as (request: Request) => Promise<Response>;
       return handle(new Request(`http://localhost${path}`, init));
