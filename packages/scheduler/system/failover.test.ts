@@ -5,6 +5,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type HandlerContext, type JobHandlers } from "../src/index.ts";
 import { migrate } from "../src/postgres.ts";
 import type { Database } from "../src/stores/database.ts";
+import { connect, release } from "../src/stores/postgres/pool.ts";
 import { postgresStore } from "../test/support/internal-stores.ts";
 import { gate } from "../test/support/started.ts";
 import { waitUntil } from "../test/support/time.ts";
@@ -197,4 +198,15 @@ it("calls that compete for one idle client leave no silent attempt in the pool",
   proxy.silenceNew();
   await Promise.allSettled([1, 2, 3].map(() => exec("select pg_sleep(0.1)", [])));
   await waitUntil(() => pool.totalCount === pool.idleCount, "the end of the attempts");
+});
+
+it("a call that waits for the slot of a broken client leaves no silent attempt", async () => {
+  const { pool, proxy } = await setUp({}, { max: 2 });
+  const [first, second] = await Promise.all([connect(pool), connect(pool)]);
+  onTestFinished(() => release(pool, second));
+  const third = connect(pool);
+  proxy.silenceNew();
+  release(pool, first, true);
+  await expect(third).rejects.toMatchObject({ code: "unreachable" });
+  await waitUntil(() => pool.totalCount === 1, "the end of the attempt");
 });

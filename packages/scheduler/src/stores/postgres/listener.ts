@@ -6,7 +6,6 @@ import { noResponse } from "./errors.ts";
 import type { PostgresClient, PostgresPool } from "./pool.ts";
 import {
   connect,
-  extraSlotOf,
   hasQueue,
   ignore,
   release,
@@ -176,13 +175,7 @@ async function open(state: State): Promise<Reserved | undefined> {
   const { pool, subscribers } = state;
   // Let a starting worker take the idle client first: its server process has the warm caches.
   await nextTick();
-  const { responseMs } = timeoutsOf(pool);
-  const connected = extraSlotOf(pool)(
-    () => connect(pool),
-    responseMs,
-    () => noResponse(responseMs),
-  );
-  const client = await connected.catch((error: Error) => {
+  const client = await connect(pool).catch((error: Error) => {
     // Warn only the stores with a separate listen pool. The others report the outage through their
     // own calls.
     const warning = polling(`the listen pool does not connect: ${error.message}`);

@@ -3,7 +3,7 @@ import { StoreError, typeError } from "../../errors/errors.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
 import { configurationError, connectionError } from "./connection-errors.ts";
 import { noResponse, poolExhausted, severityOf, silentAttempts } from "./errors.ts";
-import { type Limiter, limiter, nextTick, UNLIMITED_MS, withTimeout } from "./waiting.ts";
+import { nextTick, type Semaphore, semaphore, UNLIMITED_MS, withTimeout } from "./waiting.ts";
 
 /** What is needed of a client of the package `pg`. */
 export interface PostgresClient {
@@ -152,12 +152,12 @@ function holdersOn(pool: PostgresPool): Holders {
 }
 
 /**
- * The one slot beside the ordinary calls, for an urgent call or the listener's attempt to connect.
- * Together they could overfill a pool of two, which opens a connection for a queued request without
- * a timeout.
+ * One slot for each client of the pool, held from a request until its failure or the client's
+ * release. The stores' own requests thus never queue in the pool behind each other: it would open
+ * the connection for a queued request without a timeout, and a silent one would stay for ever.
  */
-export const extraSlotOf = (pool: PostgresPool): Limiter =>
-  sharedOn(pool, "extraSlot.1", () => limiter(1));
+const slotsOf = (pool: PostgresPool): Semaphore =>
+  sharedOn(pool, "slots.1", () => semaphore(sizeOf(pool)));
 
 /** Whether a request waits for a client, because all are in use. */
 export const hasQueue = (pool: PostgresPool): boolean =>
@@ -190,6 +190,12 @@ export function fullPoolError(
 
 /** Checks out a client within a time limit, or rejects with a `StoreError`. */
 export function connect(pool: PostgresPool): Promise<PostgresClient> {
+  const { responseMs } = timeoutsOf(pool);
+  const turn = slotsOf(pool).acquire(responseMs, () => noResponse(responseMs));
+  return turn === undefined ? checkOutInTurn(pool) : turn.then(() => checkOutInTurn(pool));
+}
+
+function checkOutInTurn(pool: PostgresPool): Promise<PostgresClient> {
   const { idleCount = 0, waitingCount = 0 } = pool as PoolState;
   // If earlier requests will get all idle clients, wait for the tick in which the pool hands them
   // out. Otherwise this request would be queued, and could become a connection attempt without our
@@ -225,6 +231,7 @@ function checkOut(pool: PostgresPool): Promise<PostgresClient> {
       requestClient(pool, (error, client) => {
         queued.delete(reject);
         if (client === undefined) {
+          slotsOf(pool).release();
           const isLate = performance.now() - startedAt >= waitMs * 0.9;
           // A pooler can pass on its server's refusal late, after a pause between its logins.
           reject(isLate && !severityOf(error) ? timedOut(error) : connectionError(error));
@@ -236,6 +243,7 @@ function checkOut(pool: PostgresPool): Promise<PostgresClient> {
       });
     } catch (error) {
       queued.delete(reject);
+      slotsOf(pool).release();
       reject(configurationError(error));
     } finally {
       options.connectionTimeoutMillis = configuredMs;
@@ -279,6 +287,7 @@ export function release(pool: PostgresPool, client: PostgresClient, isBroken = f
     inNeutralContext(() => client.release(isBroken));
   } finally {
     options.allowExitOnIdle = configured;
+    slotsOf(pool).release();
   }
 }
 

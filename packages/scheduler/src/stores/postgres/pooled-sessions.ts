@@ -14,7 +14,6 @@ import type { PostgresPool, Timeouts } from "./pool.ts";
 import {
   checkoutsOn,
   connect,
-  extraSlotOf,
   fullPoolError,
   ignore,
   release,
@@ -53,6 +52,8 @@ interface SessionOptions {
 /** The state that all stores on one pool share. */
 interface Usage {
   readonly limit: Limiter;
+  /** One extra slot for urgent calls, such as heartbeats while the listen connection is down. */
+  readonly urgentLimit: Limiter;
   /** False once a pooler has lost a prepared statement. */
   canPrepare: boolean;
   /** The last lock timeout, which explains the timeout of calls that were queued behind it. */
@@ -86,8 +87,9 @@ export function pooledSessions(
   schema: string,
   onReadOnly = ignore,
 ): PooledSessions {
-  const usage = sharedOn<Usage>(pool, "usage.2", () => ({
+  const usage = sharedOn<Usage>(pool, "usage.1", () => ({
     limit: limiter(sessionLimit(pool)),
+    urgentLimit: limiter(1),
     canPrepare: true,
     readOnlyUntil: 0,
   }));
@@ -141,7 +143,7 @@ export function pooledSessions(
   const withSession: PooledSessions["withSession"] = async (body, options = {}) => {
     const { onLock, retriesLocks = true } = options;
     const { timeouts = onLock === undefined ? defaults : short } = options;
-    const limit = options.isUrgent ? extraSlotOf(pool) : usage.limit;
+    const limit = options.isUrgent ? usage.urgentLimit : usage.limit;
     const mayRetry = retryPolicy(pool, usage, retriesLocks);
     let isBlocked = false;
     for (;;) {

@@ -43,32 +43,53 @@ export type Limiter = <T>(
   onTimeout: () => unknown,
 ) => Promise<T>;
 
-/** Limits concurrency to `slots`, first come, first served. */
-export function limiter(slots: number): Limiter {
+/** A number of slots, which are given out first come, first served. */
+export interface Semaphore {
+  /**
+   * Takes a slot, and returns undefined if one is free now. Otherwise the promise resolves with the
+   * slot taken, or rejects with the result of `onTimeout`.
+   */
+  acquire(waitMs: number, onTimeout: () => unknown): Promise<void> | undefined;
+  release(): void;
+}
+
+export function semaphore(slots: number): Semaphore {
   const waiting = new Set<() => void>();
   let free = slots;
-  return async (body, waitMs, onTimeout) => {
-    if (free > 0) free -= 1;
-    else {
-      let admit: () => void;
-      const admitted = new Promise<void>((resolve) => {
-        admit = resolve;
-        waiting.add(resolve);
-      });
-      await withTimeout(admitted, waitMs, () => {
+  return {
+    acquire(waitMs, onTimeout) {
+      if (free > 0) {
+        free -= 1;
+        return undefined;
+      }
+      const { promise, resolve: admit } = Promise.withResolvers<void>();
+      waiting.add(admit);
+      return withTimeout(promise, waitMs, () => {
         waiting.delete(admit);
         return onTimeout();
       });
-    }
-    try {
-      return await body();
-    } finally {
+    },
+    release() {
       const [next] = waiting;
       if (next === undefined) free += 1;
       else {
         waiting.delete(next);
         next();
       }
+    },
+  };
+}
+
+/** Limits concurrency to `slots`. */
+export function limiter(slots: number): Limiter {
+  const { acquire, release } = semaphore(slots);
+  return async (body, waitMs, onTimeout) => {
+    const turn = acquire(waitMs, onTimeout);
+    if (turn !== undefined) await turn;
+    try {
+      return await body();
+    } finally {
+      release();
     }
   };
 }
