@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { createScheduler, defineWork } from "@mesh/scheduler";
 import { sqliteStore } from "@mesh/scheduler/sqlite";
 
-// The result of a definition is stored. That of a plain function is not.
 const countWords = defineWork({
   handler({ input }) {
     if (input.text === "") throw new Error("the text is empty");

@@ -125,7 +125,7 @@ export function createTestScheduler<W extends WorkByName>(
   const declare = (): Promise<unknown> =>
     Promise.all([
       definitions.declare(runtime.emit),
-      presenceOf(store, { ...presence, works: works() }).beat(),
+      presenceOf(runtime, { ...presence, works: works() }).beat(),
     ]);
   let declared = declare();
   const ready = (): Promise<Runtime> => declared.then(() => runtime);

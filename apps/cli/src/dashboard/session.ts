@@ -4,6 +4,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createScheduler, type Scheduler, toExpress } from "@mesh/scheduler";
+import type { InternalStore } from "@mesh/scheduler/internal";
 import { cannot } from "../errors/command-error.ts";
 import { paintFor } from "../output/paint.ts";
 import { fieldLines } from "../output/table.ts";
@@ -68,7 +69,7 @@ async function openDashboard(
   const permission = readOnlyReason === undefined ? true : "read";
   const scheduler = checkingFlag("--redact", "card.number", () =>
     createScheduler({
-      store,
+      store: withoutSharing(store),
       authorize: (request) => hasToken(request, token) && permission,
       // The dashboard shows its own errors, and the store's warnings are advice for workers.
       onEvent: () => undefined,
@@ -78,6 +79,12 @@ async function openDashboard(
   );
   return { scheduler, readOnlyReason, token };
 }
+
+/** The fields of `--redact` apply to this command alone, so they are not stored for others. */
+const withoutSharing = (store: InternalStore): InternalStore => ({
+  ...store,
+  settings: { ...store.settings, save: async () => undefined },
+});
 
 function hasToken({ headers, url }: Request, token: string): boolean {
   const given =

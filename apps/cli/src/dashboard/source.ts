@@ -1,4 +1,5 @@
-import { isCallError, type Store } from "@mesh/scheduler";
+import { isCallError } from "@mesh/scheduler";
+import type { InternalStore } from "@mesh/scheduler/internal";
 import { badInput, cannot } from "../errors/command-error.ts";
 import { hideDatabaseUrl } from "../errors/report.ts";
 
@@ -8,7 +9,7 @@ export interface Source {
   readonly label: string;
   readonly schema?: string;
   /** Returns the store if the dashboard can serve it, and otherwise throws an error with a fix. */
-  open(isReadOnly: boolean): Promise<{ store: Store; readOnlyReason: string | undefined }>;
+  open(isReadOnly: boolean): Promise<{ store: InternalStore; readOnlyReason: string | undefined }>;
   close(): Promise<void>;
 }
 

@@ -186,4 +186,26 @@ describe("mesh dashboard on a SQLite file", () => {
       { password: "[redacted]", token: "ETH" },
     ]);
   });
+
+  it("hides the service's redacted fields, and its own only while it runs", async () => {
+    const file = join(newFolder(), "jobs.db");
+    const service = createScheduler({ store: sqliteStore(file), redact: ["iban"] });
+    await service.enqueue({ work: "pay", id: "a", input: { iban: "DE-17", name: "Ada" } });
+    await service.stop();
+    const shown = async (...more: string[]) => {
+      const { promise: line, resolve: printed } = Promise.withResolvers<string>();
+      const job = line.then(async (text) => {
+        const { url, token } = JSON.parse(text);
+        return Object(await (await fetch(`${url}api/jobs/a?token=${token}`)).json());
+      });
+      await mesh(["-o", "json", ...flags, "--database-url", file, ...more], {
+        terminal: { colour: false, out: printed, err: printed },
+        stopAsked: () => job.then(() => "SIGINT"),
+      });
+      return (await job).input;
+    };
+    expect(await shown("--redact", "name")).toEqual({ iban: "[redacted]", name: "[redacted]" });
+    expect(await shown()).toEqual({ iban: "[redacted]", name: "Ada" });
+    expect(await shown("--show", "iban")).toEqual({ iban: "DE-17", name: "Ada" });
+  });
 });

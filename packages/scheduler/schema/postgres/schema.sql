@@ -324,6 +324,13 @@ create trigger refuse_older_release after update of runs on schedules for each r
   when (coalesce(current_setting('mesh.routines_version', true), '') = '')
   execute function refuse_older_release();
 
+create table shared_settings (
+  name text not null,
+  value text not null,
+  expires_at bigint not null,
+  primary key (name, value)
+);
+
 create table steps (
   step integer not null,
   primary key (step)
@@ -381,5 +388,6 @@ create table workers (
   expires_at bigint not null,
   skips_reserved boolean not null default true,
   has_own_routines boolean not null default true,
+  declares text,
   primary key (id)
 );

@@ -500,6 +500,13 @@ create unique index mesh_schedules_name on mesh_schedules (namespace, name)
 create index mesh_schedules_troubled on mesh_schedules (uid) where problem is not null;
 create index mesh_schedules_wake on mesh_schedules (wake_at, base_at) where wake_at is not null;
 
+create table mesh_shared_settings (
+  name text not null,
+  value text not null,
+  expires_at integer not null,
+  primary key (name, value)
+);
+
 create table mesh_steps (
   step int primary key
 );
@@ -566,5 +573,6 @@ create table mesh_workers (
   concurrency int not null,
   started_at int not null,
   seen_at int not null,
-  expires_at int not null
+  expires_at int not null,
+  declares text
 );

@@ -203,10 +203,7 @@ export interface RetryOptions extends InNamespace {
 export interface ManageCalls {
   /** Returns a page of the matching Jobs, by default the newest first. */
   jobs(query?: FilterOf<JobsQuery>): Promise<JobsPage>;
-  /**
-   * Returns counts by handler and status, of all namespaces unless one is given. They are exact
-   * unless thousands of calls from SQL wait for a worker.
-   */
+  /** Returns exact counts by handler and status, of all namespaces unless one is given. */
   counts(options?: InNamespace): Promise<JobCounts>;
   /**
    * Reopens a failed Job with a fresh retry budget and deadline; its id and `idempotencyKey` stay.

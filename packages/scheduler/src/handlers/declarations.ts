@@ -2,7 +2,7 @@ import type { FlowLimits } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import type { JobDefaults, WorkDefinition } from "../model/handler.ts";
 import { storablePolicy } from "../model/spec.ts";
-import type { HandlerRecord, WorkerRecord } from "../stores/flow.ts";
+import type { Declared, HandlerRecord, WorkerRecord } from "../stores/flow.ts";
 
 // The limits and defaults that a worker stores for its handlers and queues, and which worker's
 // version applies if several differ.
@@ -82,7 +82,17 @@ export function describeRecord(record: HandlerRecord): string {
   return `${record.queue === undefined ? "" : "shared "}limits ${limits} and defaults ${defaults}`;
 }
 
-type Contender = Pick<WorkerRecord, "id" | "startedAt" | "works">;
+/** What a worker with these records lists as declared. */
+export function declaredBy(records: readonly HandlerRecord[]): Declared {
+  const isLimited = ({ work, queue = work, limits }: HandlerRecord): boolean =>
+    limits !== undefined || queue !== work;
+  return {
+    limits: records.filter(isLimited).map(({ work }) => work),
+    defaults: records.filter(({ defaults }) => defaults !== undefined).map(({ work }) => work),
+  };
+}
+
+type Contender = Pick<WorkerRecord, "id" | "startedAt" | "works" | "declares">;
 
 interface OwnershipFacts {
   readonly self: Contender;
@@ -93,10 +103,10 @@ interface OwnershipFacts {
 }
 
 /**
- * Finds the handlers and queues whose limits and defaults `self` may store: those for which it is
- * the live worker that started last, with ties going to the greater id. It gains no others before
- * `until`, unless a worker leaves. A starting worker needs some stored limits before it claims, so
- * it ignores a later worker that is also still starting (has no second heartbeat).
+ * Finds the handlers and queues whose limits and defaults `self` may store: those for which it has
+ * precedence among the live workers. A worker that declares limits precedes one with only defaults,
+ * which precedes one with neither. Among equals, the one that started last precedes, and then the
+ * greater id. `self` gains no others before `until`, unless a worker leaves.
  */
 export function decideOwnership({ self, workers, isStarting, now }: OwnershipFacts): {
   readonly owned: readonly string[];
@@ -109,15 +119,26 @@ export function decideOwnership({ self, workers, isStarting, now }: OwnershipFac
   // writes.
   if (!isStarting && !live.some(({ id }) => id === self.id)) return { owned: [], until: Infinity };
   const own = new Set(self.works);
-  const later = live
-    .filter(({ id, startedAt }) =>
-      startedAt === self.startedAt ? id > self.id : startedAt > self.startedAt,
-    )
-    .filter(({ startedAt, seenAt }) => !isStarting || seenAt > startedAt)
-    .filter(({ works }) => works.some((work) => own.has(work)));
-  const taken = new Set(later.flatMap(({ works }) => works));
+  const rivals = live.flatMap((other) => {
+    const isLater =
+      other.startedAt === self.startedAt ? other.id > self.id : other.startedAt > self.startedAt;
+    // A starting worker needs some stored limits before it claims, so it does not yield to an equal
+    // that is also still starting (has no second heartbeat).
+    const winsTie = isLater && (!isStarting || other.seenAt > other.startedAt);
+    const taken = other.works.filter((work) => {
+      const lead = rankOf(other, work) - rankOf(self, work);
+      return own.has(work) && (lead > 0 || (lead === 0 && winsTie));
+    });
+    return taken.length === 0 ? [] : [{ taken, expiresAt: other.expiresAt }];
+  });
+  const taken = new Set(rivals.flatMap((rival) => rival.taken));
   return {
     owned: self.works.filter((work) => !taken.has(work)),
-    until: Math.min(...later.map(({ expiresAt }) => expiresAt)),
+    until: Math.min(...rivals.map(({ expiresAt }) => expiresAt)),
   };
+}
+
+function rankOf({ declares }: Contender, work: string): number {
+  if (declares?.limits.includes(work)) return 2;
+  return declares?.defaults.includes(work) ? 1 : 0;
 }

@@ -19,6 +19,7 @@ import type { InternalStore } from "../stores/store.ts";
 import { checkRegistration } from "../validation/handlers.ts";
 import { parseValue } from "../validation/schema.ts";
 import {
+  declaredBy,
   describeRecord,
   limitsText,
   mergeRecords,
@@ -160,6 +161,7 @@ export function definitionsOf(
       if (handlers.has(job.work) || stored.has(job.work)) return undefined;
       return withContract(job).backoffLimit === undefined ? "all" : "exceptBackoffLimit";
     },
+    declares: () => declaredBy(own.records),
     defaultsOf: (name) => own.defaults.get(name),
     limitsOf: (name) => JSON.parse(directory.find(name).limits ?? "{}"),
     hasOnFailed: (name) => (handlers.has(name) ? own.hooks : storedHooks).has(name),

@@ -80,10 +80,22 @@ export function secretFinder(fields: readonly string[]): (value: unknown) => rea
   };
 }
 
+/** The hidden `fields` that no entry of `redact` shows with `!`. */
+export function withoutShown(
+  fields: readonly string[],
+  redact: readonly string[],
+): readonly string[] {
+  const isShown = shownMatcher(redact);
+  return fields.filter((field) => !isShown(pathTo("", field)));
+}
+
+const shownMatcher = (fields: readonly string[]): ((path: string) => boolean) =>
+  matcherOf(pathsOf(fields.flatMap((field) => /^!(.*)/s.exec(field)?.[1] ?? [])));
+
 function rulesOf(fields: readonly string[]) {
   const hiddenPaths = pathsOf(fields.filter((field) => !field.startsWith("!")));
   const isListed = matcherOf(hiddenPaths);
-  const isShown = matcherOf(pathsOf(fields.flatMap((field) => /^!(.*)/s.exec(field)?.[1] ?? [])));
+  const isShown = shownMatcher(fields);
   /** `path` is that of the parent. */
   const isHidden = (parent: object, name: string, path: string): boolean => {
     const own = pathTo(path, name);

@@ -2,15 +2,13 @@
 // does not set it adopts the longest stored one, so a script never deletes what its service keeps.
 
 import type { Instant } from "@mesh/input";
-import { inNeutralContext } from "../model/neutral-context.ts";
 import type { KeepDays } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
+import type { SharedSetting } from "../stores/settings.ts";
 
 const DAY_MS = 86_400_000;
 /** How often a process renews its own periods, and reads those of the others. */
-const SHARE_MS = 3_600_000;
-/** The key of the stored periods among the positions of sweeps. */
-const SETTINGS = "keepDays";
+export const SHARE_MS = 3_600_000;
 
 const DEFAULT_DAYS = { cancelled: 7, succeeded: 7, failed: 7, ledger: 90, evidence: 30 } as const;
 
@@ -46,56 +44,27 @@ export async function shareKeepDays(runtime: Runtime): Promise<void> {
   const { store, ownDays, retention, keep } = runtime;
   const now = store.now();
   if (Math.abs(now - (sharedAt.get(keep) ?? -Infinity)) < SHARE_MS) return;
-  const stored = (await store.sweeps.positions(SETTINGS)).filter((one) => one.startedAt > now);
+  const stored = await store.settings.list();
   const days = { ...ownDays };
   for (const subject of SUBJECTS) {
-    const asked = stored.filter((one) => one.subject.startsWith(subject));
-    if (asked.length > 0) days[subject] ??= Math.max(...asked.map((one) => one.throughAt / DAY_MS));
+    const asked = stored.filter(({ name }) => name === settingOf(subject));
+    if (asked.length > 0) days[subject] ??= Math.max(...asked.map(({ value }) => Number(value)));
   }
-  await storePeriods(runtime);
+  await store.settings.save(raisedPeriods(ownDays, now));
   const periods = periodsOf(days);
   Object.assign(retention, periods.retention);
   Object.assign(keep, periods.keep);
   sharedAt.set(keep, now);
 }
 
-/**
- * Returns a function that stores this process's periods after `opened`, at most hourly. It serves a
- * process that only enqueues, and so never calls `shareKeepDays`. It never rejects, because the
- * process may have a read-only role.
- */
-export function periodRenewer(
-  runtime: Runtime,
-): (opened: Promise<void>) => Promise<void> | undefined {
-  if (raisedPeriods(runtime.ownDays).length === 0) return () => undefined;
-  let renewedAt = -Infinity;
-  return (opened) => {
-    const now = runtime.store.now();
-    if (Math.abs(now - renewedAt) < SHARE_MS) return undefined;
-    renewedAt = now;
-    const save = (): Promise<void> => storePeriods(runtime).catch(() => undefined);
-    const retryAtNextCall = (): void => {
-      renewedAt = -Infinity;
-    };
-    return inNeutralContext(() => opened.then(save, retryAtNextCall));
-  };
-}
-
-/** The periods that exceed their defaults, in milliseconds. */
-const raisedPeriods = (days: KeepDays): readonly (readonly [Subject, number])[] =>
+/** The periods that exceed their defaults, as the settings to store at `now`. */
+export const raisedPeriods = (days: KeepDays, now: Instant): readonly SharedSetting[] =>
   SUBJECTS.flatMap((subject) => {
     const own = days[subject] ?? 0;
-    return own > DEFAULT_DAYS[subject] ? [[subject, Math.round(own * DAY_MS)] as const] : [];
+    const expiresAt = now + Math.round(own * DAY_MS);
+    return own > DEFAULT_DAYS[subject]
+      ? { name: settingOf(subject), value: `${own}`, expiresAt }
+      : [];
   });
 
-/**
- * Stores each raised period as a row of `sweeps`. Its `startedAt` is when the period lapses,
- * because rows are purged by that column.
- */
-async function storePeriods({ store, ownDays }: Runtime): Promise<void> {
-  const now = store.now();
-  for (const [subject, keepMs] of raisedPeriods(ownDays)) {
-    const row = { subject: `${subject} ${keepMs}`, startedAt: now + keepMs, throughAt: keepMs };
-    await store.sweeps.save(SETTINGS, row, now);
-  }
-}
+const settingOf = (subject: Subject): string => `keepDays.${subject}`;

@@ -15,7 +15,7 @@ import type { WorkSpec } from "../model/spec.ts";
 import type { Scrub } from "../model/values.ts";
 import type { KeepDays, Retention } from "../model/writes.ts";
 import type { ServedQueue } from "../stores/exchange.ts";
-import type { HandlerRecord } from "../stores/flow.ts";
+import type { Declared, HandlerRecord } from "../stores/flow.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
 import type { InternalStore } from "../stores/store.ts";
 import type { EventListener } from "./listener.ts";
@@ -127,6 +127,8 @@ export interface Definitions {
   refresh(works?: readonly string[], transaction?: unknown): Promise<void> | undefined;
   /** The Job or template with its handler's defaults in the fields that it leaves out. */
   withDefaults<T extends { readonly work: string }>(job: T): T;
+  /** What this process declares, for its entry among the workers. */
+  declares(): Declared;
   /** The defaults of a handler of this process. */
   defaultsOf(work: string): JobDefaults | undefined;
   /** That fact of a new Job. Undefined if a worker is known to have declared its handler. */

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { flowCalls } from "../api/flow.ts";
 import { manageCalls } from "../api/jobs.ts";
 import { queueCalls } from "../api/queues.ts";
@@ -11,6 +12,7 @@ import { type JobRecord, keyText } from "../model/records.ts";
 import type { Redactor, Runtime } from "../runtime/context.ts";
 import type { InternalStore } from "../stores/store.ts";
 import type { SchedulerOptions } from "./options.ts";
+import { redactReader } from "./shared-settings.ts";
 
 /** What the handler needs from its scheduler. */
 interface Service {
@@ -31,12 +33,17 @@ export function serviceHandler(
     redact = [],
   }: Pick<SchedulerOptions, "title" | "authorize" | "loginUrl" | "redact">,
 ): PageHandler {
-  const apiOf = (adapt: (runtime: Runtime) => Runtime): ApiParts => {
-    let adapted: Runtime | undefined;
+  const readFields = redactReader(store, redact);
+  let current: RedactedRuntimes | undefined;
+  const apiOf = (role: "reader" | "writer"): ApiParts => {
     const ready = async (): Promise<Runtime> => {
       const runtime = await open();
-      adapted ??= adapt(runtime);
-      return adapted;
+      const fields = await readFields();
+      // New runtimes also drop the cached results that were masked with other fields.
+      if (current === undefined || !isDeepStrictEqual(current.fields, fields)) {
+        current = redactedRuntimes(runtime, fields);
+      }
+      return current[role];
     };
     const calls = { ...manageCalls(ready, onCancelled), ...flowCalls(ready), ...queueCalls(ready) };
     return {
@@ -48,15 +55,20 @@ export function serviceHandler(
       more: [...LIST_ROUTES, ...queueRoutes(calls, onCancelled)],
     };
   };
-  // A GET route sees only redacted data. A POST route needs the real Job to retry or rerun it.
-  const redactor = createRedactor(redact, store);
-  const reader = apiOf((runtime) => ({
-    ...runtime,
-    redactor,
-    store: redactedStore(store, redactor),
-  }));
-  const writer = apiOf((runtime) => ({ ...runtime, redactor }));
-  return pageHandler(reader, authorize, writer);
+  return pageHandler(apiOf("reader"), authorize, apiOf("writer"));
+}
+
+/** A GET route sees only redacted data. A POST route needs the real Job to retry or rerun it. */
+interface RedactedRuntimes {
+  readonly fields: readonly string[];
+  readonly reader: Runtime;
+  readonly writer: Runtime;
+}
+
+function redactedRuntimes(runtime: Runtime, fields: readonly string[]): RedactedRuntimes {
+  const redactor = createRedactor(fields, runtime.store);
+  const writer = { ...runtime, redactor };
+  return { fields, writer, reader: { ...writer, store: redactedStore(runtime.store, redactor) } };
 }
 
 /** `manage.scan` is left out: its callers discard most Jobs, and redact only the rest. */

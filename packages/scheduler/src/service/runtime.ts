@@ -1,5 +1,5 @@
 import { lazySystemZones } from "@mesh/zones";
-import { periodRenewer, periodsOf } from "../jobs/keep-days.ts";
+import { periodsOf } from "../jobs/keep-days.ts";
 import type { SchedulerEvent } from "../model/events.ts";
 import { ownerOfHook } from "../model/failure-hook.ts";
 import type { WorkByName } from "../model/handler-context.ts";
@@ -14,6 +14,7 @@ import { mutex } from "../runtime/mutex.ts";
 import { type InternalStore, internalOf } from "../stores/store.ts";
 import { createRecorder } from "../worker/recorder.ts";
 import type { SchedulerOptions } from "./options.ts";
+import { settingsRenewer } from "./shared-settings.ts";
 
 /** What all parts share, with the defaults of the options. */
 export function runtimeOf(
@@ -80,7 +81,10 @@ function warn({ type, message }: SchedulerEvent): void {
 const SLOW_OPENING_MS = 1_000;
 
 /** Opens the store on first use, and again after `close`. */
-export function storeOpener(runtime: Runtime): {
+export function storeOpener(
+  runtime: Runtime,
+  redact?: readonly string[],
+): {
   open(transaction?: unknown): Promise<Runtime>;
   /** For a call with a transaction, if it has nothing to wait for. */
   openNow(transaction: unknown): Runtime | undefined;
@@ -96,7 +100,7 @@ export function storeOpener(runtime: Runtime): {
   /** The last opening that succeeded. */
   let finished: Promise<void> | undefined;
   let endWarnings: (() => void) | undefined;
-  const renewPeriods = periodRenewer(runtime);
+  const renewSettings = settingsRenewer(runtime, redact);
   let renewal: Promise<void> | undefined;
   /** The tables are made at the first use. A failure is tried again at the next. */
   const begin = (): Promise<Runtime> => {
@@ -106,7 +110,7 @@ export function storeOpener(runtime: Runtime): {
       return loaded;
     });
     opened ??= startOpening();
-    renewal = renewPeriods(opened) ?? renewal;
+    renewal = renewSettings(opened) ?? renewal;
     return observed;
   };
   const startOpening = (): Promise<void> => {

@@ -8,8 +8,8 @@ import type { NewEdge } from "./job-data.ts";
 // store only keeps this data, and `@mesh/concurrency` decides which Jobs may start.
 
 /**
- * The stored definition of a handler or a queue, as declared by the live worker that started last.
- * Its limits and defaults are JSON.
+ * The stored definition of a handler or a queue, as declared by the live worker that has
+ * precedence. Its limits and defaults are JSON.
  */
 export interface HandlerRecord {
   readonly work: string;
@@ -26,12 +26,19 @@ export interface HandlerRecord {
   readonly override?: string | undefined;
 }
 
+/** The names for which a worker declares limits or a shared queue, and those with defaults. */
+export interface Declared {
+  readonly limits: readonly string[];
+  readonly defaults: readonly string[];
+}
+
 /** The heartbeat record of a started scheduler. */
 export interface WorkerRecord {
   readonly id: string;
   readonly host: string;
   readonly pid: number;
   readonly works: readonly string[];
+  readonly declares?: Declared | undefined;
   readonly concurrency: number;
   readonly startedAt: Instant;
   readonly seenAt: Instant;

@@ -33,6 +33,7 @@ import type {
 } from "./listing.ts";
 import type { MonitorStore } from "./monitor.ts";
 import type { NewsListener, PeerChannel, StoreWarning } from "./notifications.ts";
+import type { SettingStore } from "./settings.ts";
 import type { SweepStore } from "./sweeps.ts";
 import type { Mailbox, WaitStore } from "./waits.ts";
 import type { WakeStore } from "./wakes.ts";
@@ -65,6 +66,7 @@ export interface InternalStore extends Store {
   readonly wakes: WakeStore;
   readonly ends: JobEnds;
   readonly sweeps: SweepStore;
+  readonly settings: SettingStore;
   readonly transactions: CallerTransactions;
   readonly clock: StoreClock;
   /**

@@ -35,7 +35,7 @@ export interface SweepPage {
 }
 
 export interface SweepPosition {
-  /** The status of the swept Jobs, `history`, or a shared period of `keepDays`. */
+  /** The status of the swept Jobs, or `history`. */
   readonly subject: string;
   readonly startedAt: Instant;
   /** Everything that was created up to this time has been examined. */

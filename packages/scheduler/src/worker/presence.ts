@@ -4,7 +4,6 @@ import type { Instant } from "@mesh/input";
 import { decideOwnership } from "../handlers/declarations.ts";
 import { catchUpWithDefinitions } from "../jobs/late-defaults.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { InternalStore } from "../stores/store.ts";
 import type { WorkerState } from "./state.ts";
 
 // Keeps a worker's listing (its entry in `workers()`) alive, and stores the limits and defaults
@@ -28,10 +27,11 @@ export interface Presence {
 
 type Listed = Pick<WorkerState, "id" | "startedAt" | "works" | "concurrency" | "leaseMs">;
 
-export function presenceOf(store: InternalStore, worker: Listed): Presence {
+export function presenceOf(runtime: Runtime, worker: Listed): Presence {
+  const { store } = runtime;
   const { now } = store;
   const save = async (validMs: number, prunes = true): Promise<void> => {
-    await saveListing(store, worker, now(), validMs);
+    await saveListing(runtime, worker, now(), validMs);
     if (prunes) await store.flow.prune();
   };
   return {
@@ -49,9 +49,9 @@ export function presenceOf(store: InternalStore, worker: Listed): Presence {
 export async function enlist(runtime: Runtime, self: Listed): Promise<Presence["leave"]> {
   const { store, definitions, emit } = runtime;
   if (self.works.length === 0) return async () => undefined;
-  const { leave } = presenceOf(store, self);
+  const { leave } = presenceOf(runtime, self);
   // An error is ignored, because the first heartbeat stores the entry again.
-  await saveListing(store, self, self.startedAt, self.leaseMs).catch(() => undefined);
+  await saveListing(runtime, self, self.startedAt, self.leaseMs).catch(() => undefined);
   try {
     await declareHandlers(runtime, self);
   } catch (error) {
@@ -79,9 +79,9 @@ export async function declareHandlers(runtime: Runtime, self: Listed): Promise<v
 }
 
 /**
- * Returns a periodic task that restores this worker's limits and defaults once no newer worker has
- * the same handler. It costs one read while nothing differs. The task returns when to run again: at
- * the next heartbeat, or earlier if a newer worker's entry expires.
+ * Returns a periodic task that restores this worker's limits and defaults once no other worker has
+ * precedence. It costs one read while nothing differs. The task returns when to run again: at the
+ * next heartbeat, or earlier if the entry of a worker with precedence expires.
  */
 export function reconciler(runtime: Runtime, self: Listed): () => Promise<Instant> {
   const { store, definitions, emit } = runtime;
@@ -115,11 +115,12 @@ async function readOwnership(
   // Skip handlers that were registered but are not served yet: `declareHandlers` stores those.
   const served = new Set(self.works);
   const works = names.filter((name) => served.has(name) || !definitions?.handlers.has(name));
-  return decideOwnership({ self: { ...self, works }, workers, isStarting, now: store.now() });
+  const contender = { ...self, works, declares: definitions?.declares() };
+  return decideOwnership({ self: contender, workers, isStarting, now: store.now() });
 }
 
 async function saveListing(
-  store: InternalStore,
+  { store, definitions }: Runtime,
   { id, startedAt, works, concurrency }: Listed,
   seenAt: Instant,
   validMs: number,
@@ -128,6 +129,7 @@ async function saveListing(
   await store.flow.saveWorker({
     ...identity,
     works,
+    declares: definitions?.declares(),
     concurrency,
     seenAt,
     expiresAt: seenAt + validMs,

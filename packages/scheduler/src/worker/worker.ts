@@ -138,7 +138,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   checkLimits();
   const prefetch = createPrefetch(worker);
   const exchanger = createExchanger(worker, prefetch);
-  const presence = presenceOf(runtime.store, worker);
+  const presence = presenceOf(runtime, worker);
   // The first claim waits for this heartbeat, so the pruning is left to the next one.
   const listed = presence
     .beat(options.leaseMs, false)

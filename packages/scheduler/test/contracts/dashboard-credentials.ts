@@ -229,6 +229,35 @@ export function dashboardCredentialsContract(name: string, make: MakeStore): voi
       expect((await scheduler.job("p"))?.steps?.[0]?.result).toEqual(rows);
     }, 60_000);
 
+    it("hides the fields that another process has listed, also a year after it stopped", async () => {
+      const { clock, scheduler, connect, get } = await serviceOn(make);
+      const input = { card: { number: "4242-4242" }, iban: "DE-1717", name: "Ada" };
+      await scheduler.enqueue({ work: "pay", id: "a", input });
+      const shown = async (via = scheduler) => (await get("queue/jobs/a", {}, via)).input;
+      expect(await shown()).toEqual(input);
+
+      const service = connect({ redact: ["card.number", "iban", "iban", "!password"] });
+      await service.counts();
+      await service.stop();
+      clock.now += 365 * 86_400_000;
+      const hidden = { card: { number: "[redacted]" }, iban: "[redacted]", name: "Ada" };
+      expect([await shown(), await shown(connect())]).toEqual([hidden, hidden]);
+      expect((await get("queue/jobs", { search: "DE-1717" })).items).toEqual([]);
+      expect(await shown(connect({ redact: ["!Number"] }))).toEqual({
+        ...hidden,
+        card: input.card,
+      });
+      expect(await shown(connect())).toEqual(hidden);
+    });
+
+    it("does not show a credential because another process does", async () => {
+      const { connect, get } = await serviceOn(make);
+      const service = connect({ redact: ["pin", "!token"] });
+      await service.enqueue({ work: "pay", id: "a", input: { token: "s3cret" } });
+      await service.stop();
+      expect((await get("queue/jobs/a")).input).toEqual({ token: "[redacted]" });
+    });
+
     it("searches equally far for a hidden value, a wrong guess and a visible value", async () => {
       const { store, enqueue, get, clock } = await serviceOn(make);
       // The memory store searches without a bound of its own.

@@ -33,6 +33,7 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
         host: "elsewhere",
         pid: 1,
         works: ["a"],
+        declares: { limits: ["a"], defaults: [] },
         concurrency: 1,
         startedAt: ++clock.now,
         seenAt: clock.now,
@@ -47,12 +48,53 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
       const a = { ...atMost(2), defaults: { backoffLimit: 7 } };
       const current = await started({ a }, { store, leaseSeconds: 3_600 });
       const declared = await stored();
-      const previous = await started({ a: handler }, { store });
-      expect(await stored()).toEqual({ work: "a" });
+      const previous = await started({ a: atMost(5) }, { store });
+      expect(await stored()).toEqual({ work: "a", limits: '{"concurrency":{"global":5}}' });
       await previous.scheduler.stop();
       await eventually(stored).toEqual(declared);
       await current.eventOf("work.changed");
       expect(current.events).toHaveLength(1);
+    });
+
+    const retried = { handler, defaults: { backoffLimit: 7 } };
+    const inQueue = { handler, queue: "q" };
+    const queues = { q: { concurrency: { global: 2 } } };
+
+    it.each([
+      ["limits", "a plain function", { work: { a: atMost(2) } }, { a: handler }],
+      ["limits", "only defaults", { work: { a: atMost(2) } }, { a: retried }],
+      ["defaults", "a plain function", { work: { a: retried } }, { a: handler }],
+      ["a queue", "a plain function", { work: { a: inQueue }, queues }, { a: handler }],
+      ["a queue's limits", "only its name", { work: { a: inQueue }, queues }, { a: inQueue }],
+    ])("keeps %s beside a later worker with %s, until their worker stops", async (...row) => {
+      const [, , { work, ...options }, lesser] = row;
+      const { clock, store, flow } = await setUp();
+      const first = await started(work, { store, ...options });
+      const declared = await flow.handlers();
+      clock.now += 1;
+      const second = await started(lesser, { store });
+      expect(await flow.handlers()).toEqual(declared);
+      await first.scheduler.stop();
+      await second.eventOf("work.changed");
+      expect(await flow.handlers()).not.toEqual(declared);
+    });
+
+    it("runs a script's plain function under the limits of a live worker", async () => {
+      const { clock, store } = await setUp();
+      const [first, others] = [gate(), gate()];
+      onTestFinished(others.open);
+      const slow = () => {
+        first.open();
+        return others.opened;
+      };
+      const { scheduler } = await started({ a: { ...atMost(1), handler: slow } }, { store });
+      await scheduler.enqueueMany([{ work: "a" }, { work: "a" }, { work: "a" }]);
+      await first.opened;
+      clock.now += 1;
+      const script = createScheduler({ store, work: { a: handler } });
+      onTestFinished(() => script.stop());
+      expect(await script.runDue()).toMatchObject({ count: 0 });
+      others.open();
     });
 
     it("notifies the others when a worker leaves", async () => {
@@ -99,7 +141,7 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
       await script.enqueue({ work: "slow" });
       void script.runDue();
       await eventually(limit).toBe(2);
-      await (await started({ a: handler }, { store })).scheduler.stop();
+      await (await started({ a: atMost(5) }, { store })).scheduler.stop();
       await eventually(limit).toBe(2);
     });
 

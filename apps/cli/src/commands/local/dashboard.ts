@@ -19,8 +19,8 @@ interface Flags {
 const NOTES = `
 It listens on 127.0.0.1, runs no Jobs and never migrates.
 It prints a link with a new token, unless --token or MESH_DASHBOARD_TOKEN sets one.
-Fields that are named like credentials are hidden. Your service's redact option
-does not apply here: repeat it with --redact and --show.`;
+It hides fields that are named like credentials, and those of your service's
+redact option.`;
 
 /** `mesh dashboard`: the dashboard of an existing store of `@mesh/scheduler`. */
 export function addDashboardCommand(program: Command, surroundings: Surroundings): void {
@@ -32,11 +32,7 @@ export function addDashboardCommand(program: Command, surroundings: Surroundings
     .option("--port <n>", "loopback port, 0 for any", "7380")
     .option("--read-only", "refuse all changes")
     .option("--redact <field>", "hide a field from display and search; may be repeated", several)
-    .option(
-      "--show <field>",
-      "show a field that is named like a credential; may be repeated",
-      several,
-    )
+    .option("--show <field>", "show a field that would be hidden; may be repeated", several)
     .configureHelp({
       ...program.configureHelp(),
       visibleGlobalOptions: () => program.options.filter(({ long }) => long === "--output"),

@@ -16,6 +16,7 @@ import { rewoundDelay, scheduleWokenBy } from "../../model/writes.ts";
 import { jobEnds, NO_REMOTE_ENDS } from "../ends.ts";
 import { type Exchange, storedFlags } from "../exchange.ts";
 import { emitter, type NewsListener, notificationsOf, type Topic } from "../notifications.ts";
+import type { SettingStore, SharedSetting } from "../settings.ts";
 import { type InternalStore, LOCAL_CLOCK } from "../store.ts";
 import { isKeyTaken, memoryFlow } from "./flow.ts";
 import { memoryJobData, removeJobData } from "./job-data.ts";
@@ -74,6 +75,17 @@ export function createMemoryStore(now: () => Instant, { standsStill = false } = 
     manage: memoryManage(tables),
     ...listMethods(tables),
     ...retentionMethods(tables, now),
+    settings: memorySettings(now),
+  };
+}
+
+function memorySettings(now: () => Instant): SettingStore {
+  const stored = new Map<string, SharedSetting>();
+  return {
+    list: async () => [...stored.values()].filter(({ expiresAt }) => expiresAt > now()),
+    async save(settings) {
+      for (const one of settings) stored.set(`${one.name} ${one.value}`, one);
+    },
   };
 }
 

@@ -189,16 +189,17 @@ export function flowStatements(dialect: SqlDialect) {
       order by work, lease_expires_at
       ${INDEX_ORDER}`,
 
-    workers: `select id, host, pid, works, concurrency,
+    workers: `select id, host, pid, works, declares, concurrency,
         started_at as "startedAt", seen_at as "seenAt", expires_at as "expiresAt"
       from ${table("workers")} where expires_at > $1
       order by started_at, id`,
 
     saveWorker: `insert into ${table("workers")} (
-        id, host, pid, works, concurrency, started_at, seen_at, expires_at)
-      values ($1, $2, $3, $4, $5, $6, $7, $8)
+        id, host, pid, works, concurrency, started_at, seen_at, expires_at, declares)
+      values ($1, $2, $3, $4, $5, $6, $7, $8, $9)
       on conflict (id) do update
       set works = excluded.works,
+        declares = excluded.declares,
         concurrency = excluded.concurrency,
         seen_at = excluded.seen_at,
         expires_at = excluded.expires_at`,

@@ -37,6 +37,13 @@ type FlowStatements = ReturnType<typeof flowStatements>;
 const handlerOf = (row: Row): HandlerRecord =>
   recordOf(HANDLER, { ...row, isQueueOnly: row.isQueueOnly || null });
 
+const workerOf = ({ works, declares, ...row }: Row): WorkerRecord =>
+  ({
+    ...row,
+    works: JSON.parse(works as string),
+    declares: declares ? JSON.parse(declares as string) : undefined,
+  }) as WorkerRecord;
+
 /** Flow control on a SQL database. */
 export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
   const { exec, now } = database;
@@ -109,21 +116,19 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
       return select<Scope>(exec, text, [{ columns: SCOPE, items }, now()]);
     },
     leases: () => select<LeasedJob>(exec, sql.leases, []),
-    workers: async () =>
-      (await exec(sql.workers, [now()])).map(
-        (row) => ({ ...row, works: JSON.parse(row.works as string) }) as WorkerRecord,
-      ),
-    async saveWorker({ id, host, pid, works, concurrency, startedAt, seenAt, expiresAt }) {
-      const handlers = JSON.stringify(works);
+    workers: async () => (await exec(sql.workers, [now()])).map(workerOf),
+    async saveWorker(worker) {
+      const { id, host, pid, works, declares, concurrency, startedAt, seenAt, expiresAt } = worker;
       await exec(sql.saveWorker, [
         id,
         host,
         pid,
-        handlers,
+        JSON.stringify(works),
         concurrency,
         startedAt,
         seenAt,
         expiresAt,
+        declares ? JSON.stringify(declares) : null,
       ]);
       // A stopping worker stores an expired row. Await the notification of that, because the
       // process may exit next.

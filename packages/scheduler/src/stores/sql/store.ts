@@ -16,6 +16,7 @@ import { sqlManage } from "./manage.ts";
 import { sqlMonitor } from "./monitor.ts";
 import { retentionMethods } from "./retention.ts";
 import { pauseMethods, scheduleMethods, scheduleSyncCalls } from "./schedules.ts";
+import { sqlSettings } from "./settings.ts";
 import { sqlSweeps } from "./sweeps.ts";
 import { sqlWaits } from "./waits.ts";
 import { sqlWakes } from "./wakes.ts";
@@ -73,6 +74,7 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): SqlStore {
     wakes,
     jobData: sqlJobData(database, driver),
     sweeps: sqlSweeps(database),
+    settings: sqlSettings(database),
     transactions: driver.transactions,
     clock: LOCAL_CLOCK,
     peers: driver.peers,

@@ -28,6 +28,7 @@ import { runTurns } from "./migrations/017-run-turns.ts";
 import { orderAndPatches } from "./migrations/018-order-and-patches.ts";
 import { firstStart } from "./migrations/019-first-start.ts";
 import { groupLimits } from "./migrations/020-group-limits.ts";
+import { declarations } from "./migrations/021-declarations.ts";
 import type { CompatibleMigration } from "./migrations/compatible.ts";
 import { usedByOlderProcess } from "./older-processes.ts";
 import { query, type SqliteDatabase } from "./statement.ts";
@@ -56,6 +57,7 @@ const MIGRATIONS: readonly Migration[] = [
   orderAndPatches,
   firstStart,
   groupLimits,
+  declarations,
 ];
 
 /** The migrations that record no step. They run before `lockOut`, as a part of its step. */

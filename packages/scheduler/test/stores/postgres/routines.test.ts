@@ -6,7 +6,7 @@ import { ROUTINES_VERSION, routines } from "../../../src/stores/postgres/migrati
 it("a change of a routine has a new version, without which no existing schema would get it", () => {
   const text = routines('"mesh"').statements.join(";").replace(/--.*/g, "").replace(/\s+/g, " ");
   const hash = createHash("sha256").update(text).digest("hex").slice(0, 12);
-  expect({ [ROUTINES_VERSION]: hash }, "raise ROUTINES_VERSION").toEqual({ 16: "336add8c7b14" });
+  expect({ [ROUTINES_VERSION]: hash }, "raise ROUTINES_VERSION").toEqual({ 17: "e20379555478" });
 });
 
 it("the migration has no numbered parameter, which pg-promise would try to fill in", () => {

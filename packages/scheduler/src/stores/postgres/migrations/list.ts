@@ -26,6 +26,7 @@ import { orderAndPatches } from "./022-order-and-patches.ts";
 import { firstStart } from "./023-first-start.ts";
 import { groupLimits } from "./024-group-limits.ts";
 import { notifiesEnd } from "./025-notifies-end.ts";
+import { declarations } from "./026-declarations.ts";
 import { revokeDefault } from "./call-privileges.ts";
 import { FUNCTIONS, PUBLIC_CALLS, routines, TRIGGER_TABLES } from "./routines.ts";
 
@@ -78,6 +79,7 @@ const MIGRATIONS = [
   firstStart,
   groupLimits,
   notifiesEnd,
+  declarations,
 ];
 
 /**
@@ -106,6 +108,7 @@ const LOCK_ORDER: readonly string[] = [
   "decisions",
   "rollups",
   "sweeps",
+  "shared_settings",
 ];
 
 /**

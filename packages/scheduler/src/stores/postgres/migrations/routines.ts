@@ -245,7 +245,7 @@ const grantToWriters = (schema: string): string => `declare
       loop
         execute 'grant select, insert, update, delete
           on ${schema}.turns, ${schema}.key_locks, ${schema}.notices, ${schema}.sweeps,
-            ${schema}.group_limits
+            ${schema}.group_limits, ${schema}.shared_settings
           to ' || writer;
         execute 'grant execute on function ${publicCallsIn(schema)} to ' || writer;
         execute 'grant select on ${schema}.handlers to ' || writer;
