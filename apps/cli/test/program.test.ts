@@ -100,12 +100,13 @@ describe("mesh: usage", () => {
 });
 
 describe("docs/reference/cli.md", () => {
-  it("has a row for every command, and no other", async () => {
+  it("lists every command, and no other", async () => {
     const page = join(import.meta.dirname, "../../../docs/reference/cli.md");
-    const rows = [...readFileSync(page, "utf8").matchAll(/^\| `mesh ([a-z]+)/gm)];
+    const table = /^## Commands\n(.*?)^## /ms.exec(readFileSync(page, "utf8"))?.[1] ?? "";
+    const listed = new Set(table.match(/(?<=`)[a-z]+/g));
     const { out } = await mesh([]);
     const commands = out.slice(out.indexOf("Local commands:")).matchAll(/^ {2}([a-z]+)/gm);
     const known = [...commands].map(([, name]) => name).filter((name) => name !== "help");
-    expect([...new Set(rows.map(([, name]) => name))].sort()).toEqual(known.sort());
+    expect([...listed].sort()).toEqual(known.sort());
   });
 });

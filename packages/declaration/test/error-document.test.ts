@@ -134,11 +134,12 @@ describe("errors", () => {
     await expect(lines.join("")).toMatchFileSnapshot("error-messages.txt");
   });
 
-  it("docs/reference/errors/declaration.md has a row for each error and warning", () => {
+  it("docs/reference/errors/declaration.md lists each error and warning once", () => {
     const tables = readFileSync(DOCUMENT, "utf8").split("## Warnings");
-    expect(tables.map((table) => table.match(/(?<=^\| `)[^`]+/gm))).toEqual([
-      codesOf("error"),
-      codesOf("warning"),
-    ]);
+    const listed = tables.map((table) => {
+      const firstColumn = table.match(/^\| `[^|]+/gm)?.join("");
+      return firstColumn?.match(/[a-z]+\.[\w-]+/g)?.sort();
+    });
+    expect(listed).toEqual([codesOf("error"), codesOf("warning")]);
   });
 });

@@ -28,12 +28,13 @@ function sourceFiles(): string[] {
 }
 
 describe("the error reference", () => {
-  it("has a row for every code of the source, and no other", () => {
+  it("lists every code of the source, and no other", () => {
     const page = read("../../../../docs/reference/errors/server.md");
-    const rows = new Set(Array.from(page.matchAll(/^\| `([a-z.-]+)`/gm), ([, code]) => code));
+    const firstColumn = page.match(/^\| `[^|]+/gm)?.join("");
+    const rows = new Set(firstColumn?.match(/[a-z.-]+/g));
     // A diagnostic's own code where the input is not valid, and words that are no codes.
     const source = codesInSource();
     expect([...source].filter((code) => !rows.has(code))).toEqual([]);
-    expect([...rows].filter((code) => !source.has(code as string))).toEqual([]);
+    expect([...rows].filter((code) => !source.has(code))).toEqual([]);
   });
 });
