@@ -1,5 +1,7 @@
 // An edit changes only the future. The occurrences that are due and undecided move into the state's
 // `backlog`, with the spec that they came due under, and are then decided like any others.
+// The edit cannot decide them itself, because a policy may hold them, or the schedule may be
+// suspended.
 
 import { timetable, type ZoneSource } from "@mesh/cron";
 import type { Instant } from "@mesh/input";

@@ -114,6 +114,7 @@ function withinRate(
   now: Instant,
 ): StartDecision {
   if (!rate) return { count: Infinity };
+  // Each start is counted, because a token bucket would admit nearly twice the limit in one window.
   const starts = usage?.starts ?? [];
   let left = rate.starts;
   for (const { count, expiresAt } of [...starts].sort((a, b) => b.expiresAt - a.expiresAt)) {

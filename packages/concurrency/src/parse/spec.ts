@@ -147,6 +147,8 @@ export const specShape: Check = /* @__PURE__ */ later(() => {
   const anyString: Check = (value, pointer, problems) => {
     if (value !== "") text(value, pointer, problems);
   };
+  // An unknown field is refused in a stored spec too. A newer release may have written it, and
+  // ignoring it could start runs at the wrong times.
   const cron = mapOf({ name, schedule: text }, optional);
   const interval = mapOf({ name }, { schedule: anyString, ...optional });
   return (value, pointer, problems) =>

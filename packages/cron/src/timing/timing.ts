@@ -9,6 +9,9 @@ import { instantOf, type When } from "../model/instant.ts";
 import type { CronDialect } from "../model/schedule.ts";
 import { misnamedZone, refuseMisnamedZone } from "../zones/misnamed.ts";
 
+// Intervals, excluded dates and bounds are fields beside the expression, because extending the
+// grammar would create one more dialect.
+
 /** When a schedule occurs: a cron expression or an interval, and the fields that restrict it. */
 export interface Timing {
   /** A cron expression. Absent or empty with `everySeconds`. */

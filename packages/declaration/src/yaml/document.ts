@@ -47,6 +47,8 @@ type Composed = Document.Parsed<ParsedNode>;
 
 /** The documents of a YAML text. An error that ends the reading is added to `findings`. */
 function compose(text: string, lines: LineCounter, findings: YamlFinding[]): readonly Composed[] {
+  // The parser is driven token by token, because deep nesting can abort the process.
+  // `readDocuments` then converts the nodes, because the library's `toJS` would expand aliases.
   const parser = new Parser(lines.addNewLine);
   const composer = new Composer({
     uniqueKeys: false,

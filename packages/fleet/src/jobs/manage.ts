@@ -162,6 +162,8 @@ function hasDefinition(record: StoredJob, manifest: JobManifest): boolean {
 
 /** Exempts the Job from retention, in place of any earlier Job of its name. */
 async function keepApplied({ scheduler: { jobs } }: Fleet, record: StoredJob): Promise<void> {
+  // The Job's record stops the next `mesh apply` from running it again. A separate table of applied
+  // names could disagree with the Jobs.
   if (factsOf(record).isKept) return;
   const earlier = await jobs.loadRenamed({ namespace: record.namespace, id: nameOf(record) });
   await jobs.setKept(record, true);

@@ -9,8 +9,9 @@ import { abandonTasks, isPastTolerance } from "./leases.ts";
 import { isOutdated, outdatedAgent } from "./outdated-agents.ts";
 import { nodeEvent, requireNode, updateNode } from "./registry.ts";
 
-// A node belongs to one agent at a time. An agent keeps its id when it restarts, and gets another
-// when its machine is rebooted or cloned. After a reboot the previous id stays silent.
+// A node belongs to one agent at a time, because two agents would both run its tasks. An agent
+// keeps its id when it restarts, and gets another when its machine is rebooted or cloned. After a
+// reboot the previous id stays silent.
 
 /** An agent that was refused because the node has another. */
 export interface SecondAgent {

@@ -108,6 +108,8 @@ async function watchedNodes({ database, scheduler }: Fleet): Promise<readonly Wa
 async function applySilence(fleet: Fleet, node: WatchedNode, silentMs: number): Promise<number> {
   const { database, settings, feed } = fleet;
   const { name, seenAt } = node;
+  // The node's lease and its tasks' tolerance are separate timeouts: a silent node should stop
+  // getting work quickly, but a short outage should not fail its Jobs.
   const leaseMs = node.leaseMs ?? settings.leaseSeconds * 1000;
   if (silentMs < leaseMs / 3) return leaseMs - silentMs;
   /** False if a heartbeat, or another server, came first. */

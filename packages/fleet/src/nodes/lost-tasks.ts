@@ -1,4 +1,5 @@
 // A Job without a successor fails when its node is lost, although its task may still run there.
+// Otherwise a dead machine would leave the Job running for ever.
 
 import { isActive, keyText, type StoredJob } from "@mesh/scheduler/control-plane";
 import { refusal } from "../errors/api-error.ts";

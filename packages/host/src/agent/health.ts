@@ -10,6 +10,8 @@ import type { NodeHealth } from "../tasks/runner.ts";
 
 // Whether this node can run work: its engine responds and starts containers, and its disks have
 // room. Only the agent's own probes decide that, never the message of a Job's failed start.
+// A broken node must get no work, because it fails Jobs faster than a healthy one runs them. Its
+// heartbeats report the problem: withholding them would fail its running tasks, and hide the cause.
 
 export interface Health extends NodeHealth {
   /** Why the node cannot run work now. */

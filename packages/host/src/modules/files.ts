@@ -168,6 +168,7 @@ function enter(parent: number, part: string, walk: Walk): number | undefined {
   } else if (!found.isDirectory()) {
     throw new PathError("path.not-regular", walk.path, `has a non-directory at ${part}`);
   }
+  // `O_NOFOLLOW` protects only the last component of a path, so each is opened separately.
   const fd = openFolder(within(parent, part), O_NOFOLLOW);
   if (fd === undefined) throw new PathError("path.symlink", walk.path, `changed at ${part}`);
   if (fstatSync(fd).dev !== walk.device) {

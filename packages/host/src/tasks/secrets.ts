@@ -11,6 +11,9 @@ import {
 import { join } from "node:path";
 import type { Ownership } from "../containers/accounts.ts";
 
+// A secret is a file unless the Job asks for a variable, because variables leak to child processes
+// and to `docker inspect`.
+
 export const SECRETS_TARGET = "/run/secrets";
 
 /** The secrets of running tasks as files that only their own account can read. */

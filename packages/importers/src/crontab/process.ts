@@ -39,6 +39,8 @@ export function processOf(line: CronCommand): Partial<JobTemplate> {
   return {
     entrypoint: ["/bin/sh", "-c", `${steps.join("\n")}\n`],
     command: [settings.SHELL ?? "/bin/sh", "-c", withInput(line)],
+    // The agent waits for background work, and the script does not, because an upgrade can correct
+    // the agent, but not a script that was printed into the user's manifest.
     waitForBackground: true,
     ...(Object.keys(environment).length > 0 && { environment }),
   };

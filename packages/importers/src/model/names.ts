@@ -16,6 +16,8 @@ export function importedName(
   identity: readonly string[],
   placement: Placement | undefined,
 ): string {
+  // The digest separates lines of two machines that would have the same name. Refusing the second
+  // in `mesh apply` would not protect their secrets, which another command sets.
   const digest = digestOf(JSON.stringify([identity, selectedNodes(placement)]));
   return `${readableName(stem, placement)}-${digest}`;
 }

@@ -186,6 +186,8 @@ export interface JobSpec
   readonly user?: string | undefined;
 }
 
+// A user who sets a `backoff` expects retries. Work with neither `backoff` nor `backoffLimit` gets
+// none, because it may be unsafe to repeat.
 const RETRIES_WITH_BACKOFF = 3;
 
 /**

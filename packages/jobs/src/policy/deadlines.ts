@@ -53,6 +53,8 @@ export function startLimitOf(schedule: {
 }): Pick<RunPolicy, "startWithinSeconds"> {
   const { missed, startingDeadlineSeconds } = schedule;
   if (missed !== "None" || startingDeadlineSeconds === undefined) return {};
+  // `activeDeadlineSeconds` cannot serve as this limit, because it also stops a run that has
+  // started.
   return { startWithinSeconds: Math.max(1, startingDeadlineSeconds) };
 }
 

@@ -96,5 +96,8 @@ export function createControlPlane<Table extends string = string>(
     mapEvents: (map) => viewOf({ ...runtime, emit: (event) => runtime.emit(map(event)) }),
   });
   const runtime = runtimeOf(options);
+  // Without `keepsLatestRuns`, a failed monthly run would vanish weeks before the next one.
+  // `createScheduler` makes no such exception, so that a service can rely on `keepDays` to delete
+  // data.
   return viewOf({ ...runtime, keep: { ...runtime.keep, keepsLatestRuns: true } });
 }

@@ -30,6 +30,7 @@ const POLICY = [
 
 /** The dashboard's document, script or stylesheet; undefined for any other path. */
 export async function pageFile(path: string): Promise<Response | undefined> {
+  // The build bundles the dashboard, because a separate package could differ from the API it calls.
   const { document, script, style } = await import("@mesh/dashboard");
   const [type, text] = path.endsWith("/page.js")
     ? ["text/javascript", script]

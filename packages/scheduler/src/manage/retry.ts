@@ -19,6 +19,9 @@ import type { FlowTransaction } from "../stores/flow.ts";
 import type { Edge } from "../stores/job-data.ts";
 import type { InternalStore } from "../stores/store.ts";
 
+// A manual retry reopens the failed Job. A new Job would have a new idempotency key, and so repeat
+// side effects that have already happened.
+
 /** A failed Job that can be reopened. */
 interface Retry {
   readonly write: JobWrite;

@@ -10,6 +10,7 @@ import { keepSecondsOf, type Retention } from "./writes.ts";
 
 // A definition's `onFailed` runs as a Job of its own, which is stored in the same transaction as
 // the failure. So it survives a crash, is retried, and shows in every list like any other Job.
+// A callback would not do, because the process that fails a Job need not have its handler.
 
 const SUFFIX = ".onFailed";
 

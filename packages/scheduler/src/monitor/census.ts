@@ -4,6 +4,9 @@ import { earliest, sumOf } from "../model/collections.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import type { MonitorStore, QueuedCount } from "../stores/monitor.ts";
 
+// A large backlog is sampled, and charts come from roll-ups, because the dashboard is opened during
+// incidents, when exact queries over all Jobs would load a database that is already busy.
+
 /** A handler's queued Jobs by group and state. */
 export interface Census {
   readonly rows: readonly QueuedCount[];

@@ -134,6 +134,9 @@ export function nextPlan(situation: Situation): Decision | undefined {
 /**
  * Whether the claim needs nothing that the writes free, neither a slot nor room under a limit, and
  * there is a place in flight for each of them.
+ *
+ * Running half of the reserved Jobs while claiming the other half would also hide the wait, but
+ * would halve the Jobs per round trip, which limits the rate across a network.
  */
 const mayRunBesideWrites = ({ inFlight, maxInFlight }: Situation, claim: Claim): boolean =>
   inFlight.length + 2 <= maxInFlight &&

@@ -106,6 +106,8 @@ function createOptions(setup: EngineSetup, spec: DockerSpec): Dockerode.Containe
       MemorySwap: memory,
       NanoCpus: cpu * 1_000_000,
       PidsLimit: spec.pids,
+      // The agent restarts services itself, because restart policies differ between engines, and
+      // hide their backoff.
       RestartPolicy: { Name: "no" },
       AutoRemove: false,
       PublishAllPorts: false,

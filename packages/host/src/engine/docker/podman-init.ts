@@ -11,6 +11,9 @@ import { archiveOf } from "./tar.ts";
 // Podman does not record every stop, so a stopped program that exits with 0 would look finished.
 // Jobs and runs therefore start through a small init, which turns that exit into a failure. Its
 // source is `init/mesh-init.c`.
+//
+// tini and catatonit would pass the exit code 0 on, a script would need a shell in the image, and a
+// systemd drop-in would need setup on every node.
 
 const NAME = ".mesh-init";
 const PATH = `/${NAME}`;

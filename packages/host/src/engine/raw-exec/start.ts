@@ -26,6 +26,9 @@ import {
 } from "./state-files.ts";
 import { supervisorOf } from "./supervisor.ts";
 
+// A supervising shell records a command's exit code, and a separate copier writes its output. If
+// the agent did either, its crash would lose the result or block the command.
+
 /** Enough for a disk to spin up, or for an automount. */
 const LOOKUP_MS = 20_000;
 /** Prints the first of its arguments that is a program. */

@@ -36,6 +36,8 @@ import { afterMicrotasks, MAX_UNWINDING_MS, markHandled, nextIteration } from ".
 /**
  * How long a pending promise outside any step may delay suspending the Job, and so keep its slot:
  * `raced` if it races against an operation, as a timer does, and otherwise `awaited`.
+ * Each execution waits anew, also one that resumes the Job, because a branch may be on its way to
+ * an operation that must come first.
  */
 const PLAIN_MS = { raced: 1_000, awaited: 10_000 };
 /** How long to wait for a step that the handler no longer awaits, in case the step hangs. */

@@ -1,4 +1,6 @@
 // The tries of a step: each has the step's timeout, and a failed one is counted in the journal.
+// All tries are one operation, so only the last error is an outcome, and a try that a stop or a
+// crash cuts off is not counted.
 
 import { type Instant, quote } from "@mesh/input";
 import { nextRetry } from "@mesh/jobs";

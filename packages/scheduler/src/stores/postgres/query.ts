@@ -3,6 +3,10 @@ import type { Row, Statement } from "../database.ts";
 import { leavePipelineMode, type PostgresClient } from "./pool.ts";
 import { UNLIMITED_MS } from "./waiting.ts";
 
+// A custom query is the only interface of `pg` that sends a statement with its transaction and
+// timeouts in one round trip. Session settings would leak to the application and to other clients
+// of a pooler, and one text with the values in it would put users' data in the server's log.
+
 export interface Result {
   readonly rows: readonly Row[];
   /** The command tag, such as "ROLLBACK". */

@@ -158,7 +158,10 @@ function writeStatements({ table, rows, rowLock, isRowLocked = "false" }: SqlDia
 
     watch: `update ${jobs} set has_waits = true where ${isUnchanged} returning id`,
 
-    /** Empties the message whose entry has the name $5. */
+    /**
+     * Empties the message whose entry has the name $5. Its row stays, so that `send` recognizes a
+     * repeated `idempotencyKey`.
+     */
     markRead: `update ${data} set value = ''
       where namespace = $1 and id = $2 and created_at = $3 and kind = 'message' and name = $5
         and (select true from ${jobs} where ${isUnchanged})

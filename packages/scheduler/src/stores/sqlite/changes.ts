@@ -1,6 +1,7 @@
 // SQLite has no notifications, so this file polls `pragma data_version`, which tells cheaply
 // whether another connection has committed. That detects every writer, even one that exits right
-// after its commit.
+// after its commit, which a socket would miss. A table of notifications would add a page to every
+// commit, and a file watcher alone reports a write before it is visible.
 
 import { watch } from "node:fs";
 import { FOREVER } from "@mesh/views";

@@ -33,6 +33,7 @@ export function defaultDriver(): SqliteDriver {
 
 /** Returns the runtime's own driver: `bun:sqlite` under Bun, and `node:sqlite` elsewhere. */
 export function builtInDriver(): SqliteDriver {
+  // The built-in driver lets Mesh install without a compiler or a native package.
   const [name, className] =
     "Bun" in globalThis ? ["bun:sqlite", "Database"] : ["node:sqlite", "DatabaseSync"];
   // Jest and bundlers cannot resolve an import of a built-in module that exists only with a prefix.
