@@ -3,14 +3,13 @@ import { join } from "node:path";
 import type pg from "pg";
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { Scheduler } from "../src/index.ts";
-import { OTHER_RECIPES, recipesOf, temporaryFolder } from "../test/support/examples.ts";
+import { recipesOf, temporaryFolder } from "../test/support/examples.ts";
 import { WAIT } from "../test/support/exchange.ts";
 import { freshDatabase } from "./fresh-database.ts";
 
-const { "Transaction recipes": shared = "", ...shown } = recipesOf(
+const { "Transaction recipes": shared = "", ...others } = recipesOf(
   "docs/library/transaction-recipes.md",
 );
-const others = { ...shown, ...recipesOf(OTHER_RECIPES) };
 // stacks.test.ts runs the recipes of the libraries that the workspace does not install.
 const libraries = Object.entries(others).filter(
   ([name, code]) =>
@@ -45,7 +44,7 @@ async function load(code: string) {
 
 describe.skipIf(process.env.MESH_TEST_POSTGRES_URL === undefined)("a Job in a transaction", () => {
   it("has a recipe for each library", () => {
-    expect(libraries.map(([name]) => name)).toEqual(["pg", "Drizzle", "Kysely", "Knex"]);
+    expect(libraries.map(([name]) => name)).toEqual(["pg", "Kysely", "Drizzle", "Knex"]);
   });
 
   it.each(libraries)("of %s exists exactly when that is committed", async (_, code) => {

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import type { Scheduler } from "../src/index.ts";
-import { OTHER_RECIPES, recipesOf, typeErrors } from "../test/support/examples.ts";
+import { recipesOf, typeErrors } from "../test/support/examples.ts";
 import { freshDatabase } from "./fresh-database.ts";
 import { installLibraries, type LibraryConsumer } from "./install-libraries.ts";
 import { libraries } from "./stacks/libraries.ts";
@@ -112,10 +112,7 @@ describe.runIf(hasPostgres).each(Object.entries(libraries))("a transaction of %s
 it.runIf(hasPostgres).each(["Prisma 7", "postgres.js", "TypeORM", "Sequelize"])(
   "the recipe for %s compiles and runs",
   async (name) => {
-    const recipes = {
-      ...recipesOf("docs/library/transaction-recipes.md"),
-      ...recipesOf(OTHER_RECIPES),
-    };
+    const recipes = recipesOf("docs/library/transaction-recipes.md");
     const orders = `await placeOrder("taken").catch(() => {}); await placeOrder("new"); process.exit();`;
     writeFileSync(at("scheduler.ts"), String(recipes["Transaction recipes"]));
     writeFileSync(at("recipe.ts"), `${recipes[name]}\n${orders}`);

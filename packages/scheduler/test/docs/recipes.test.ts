@@ -5,13 +5,13 @@ import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type Handlers, type Scheduler } from "../../src/index.ts";
 import { memoryStore } from "../../src/testing.ts";
-import { OTHER_RECIPES, recipesOf, temporaryFolder, typeErrors } from "../support/examples.ts";
+import { recipesOf, temporaryFolder, typeErrors } from "../support/examples.ts";
 import { waitUntil } from "../support/time.ts";
 
 const externalTasks = "External tasks";
 const recipes: Readonly<Record<string, string>> = {
   ...recipesOf("docs/library/transaction-recipes.md"),
-  ...recipesOf(OTHER_RECIPES),
+  [externalTasks]: recipesOf("docs/library/handlers.md")[externalTasks] as string,
 };
 const { "Transaction recipes": shared = "", ...others } = recipes;
 

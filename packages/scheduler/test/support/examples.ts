@@ -19,9 +19,6 @@ export function recipesOf(path: string): Readonly<Record<string, string>> {
   return Object.fromEntries([...found].map(([, title, code]) => [title, code]));
 }
 
-/** Recipes that the manual describes only in words. */
-export const OTHER_RECIPES = "packages/scheduler/test/docs/other-recipes.md";
-
 /** A folder that finds the installed packages, removed after the test. */
 export function temporaryFolder(): string {
   const results = join(root, "packages/scheduler/.results");
