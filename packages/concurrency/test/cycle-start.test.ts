@@ -1,10 +1,15 @@
 import { localTime, type TimingInput, timetable } from "@mesh/cron";
 import { describe, expect, it } from "vitest";
-import { checkSchedule, createSchedule } from "../src/index.ts";
+import { checkSchedule, createSchedule, updateSchedule } from "../src/index.ts";
 
 const now = Date.parse("2027-01-01T00:00Z");
 const pay = { name: "pay", schedule: "0 9 * * *", everyDays: 14, timezone: "America/New_York" };
 const instantsIn = (help = "") => help.match(/\d{4}-\d\d-\d\dT[\d:]+(Z|[+-]\d\d:\d\d)/g) ?? [];
+
+const create = (spec) => createSchedule(spec, { uid: "u", now });
+const REFUSAL = expect.objectContaining({
+  diagnostics: [expect.objectContaining({ code: "timing.cycle-start", severity: "error" })],
+});
 
 function firstDay(spec: TimingInput) {
   const first = timetable(spec).first(now) as number;
@@ -48,7 +53,7 @@ describe("a cycle from a midnight that is another local date", () => {
     "2027-03-05T00:00+01:00",
     new Date("2027-03-05"),
     Date.parse("2027-03-05"),
-  ])("%j gets a warning whose help moves the cycle or keeps it", (startAt) => {
+  ])("%j is refused for a new schedule, with help that moves the cycle or keeps it", (startAt) => {
     const found = checkSchedule({ ...pay, startAt }, { now });
     expect(found).toMatchObject([
       { code: "timing.cycle-start", severity: "warning", pointer: "/startAt" },
@@ -56,6 +61,8 @@ describe("a cycle from a midnight that is another local date", () => {
     const specs = instantsIn(found[0]?.help).map((startAt) => ({ ...pay, startAt }));
     expect(specs.map(firstDay)).toEqual(["2027-03-05", "2027-03-18"]);
     expect(specs.flatMap((spec) => checkSchedule(spec, { now }))).toEqual([]);
+    expect(specs.map((spec) => firstDay(create(spec).spec))).toEqual(["2027-03-05", "2027-03-18"]);
+    expect(() => create({ ...pay, startAt })).toThrow(REFUSAL);
   });
 
   it("gets the warning with everyWeeks too", () => {
@@ -68,9 +75,21 @@ describe("a cycle from a midnight that is another local date", () => {
     expect(error?.message).toContain("date of startAt, 2027-03-04 in America/New_York");
   });
 
-  it("keeps the days that it had", () => {
-    const { spec } = createSchedule({ ...pay, startAt: "2027-03-05T00:00Z" }, { uid: "u", now });
-    expect(firstDay(spec)).toBe("2027-03-18");
+  it("keeps its days in a stored schedule, also through an edit of another field", () => {
+    const stored = create({ ...pay, startAt: "2027-03-04T19:00-05:00" });
+    const spec = { ...pay, startAt: new Date("2027-03-05") };
+    expect(updateSchedule(stored, spec, { now }).schedule).toBe(stored);
+    const { schedule } = updateSchedule(stored, { ...spec, schedule: "0 10 * * *" }, { now });
+    expect(firstDay(schedule.spec)).toBe("2027-03-18");
+  });
+
+  it.each([
+    { startAt: "2027-03-01T00:00-05:00" },
+    { startAt: "2027-03-05T00:00Z", timezone: "Asia/Tokyo" },
+    { startAt: "2027-03-05T00:00Z", everyDays: undefined },
+  ])("is refused as an edit of %j", (fields) => {
+    const spec = { ...pay, startAt: "2027-03-05T00:00Z" };
+    expect(() => updateSchedule(create({ ...pay, ...fields }), spec, { now })).toThrow(REFUSAL);
   });
 
   it.each([

@@ -10,7 +10,7 @@ import { checkInstant, checkOptions, type Diagnostic, type Instant } from "@mesh
 import type { ScheduleInput, ScheduleSpec } from "../model/spec.ts";
 import { MINUTE } from "../model/window.ts";
 import { inspectSpec } from "../parse/spec.ts";
-import { ineffectiveSettings } from "./ineffective-settings.ts";
+import { asWritten, ineffectiveSettings } from "./ineffective-settings.ts";
 
 const YEAR = 366 * 1440 * MINUTE;
 
@@ -21,12 +21,12 @@ const YEAR = 366 * 1440 * MINUTE;
  * Beside the warnings about the expression, there is one for each of these:
  * - an `everySeconds` of whole days with a `timezone`;
  * - `everyWeeks` or `everyDays` with a midnight as `startAt` that is another date in `timezone`.
+ *   Only a schedule that already has this cycle can keep it.
  *
  * With `now`, a clock change of the next 366 days that skips or repeats a fixed time gets a warning
  * if `dst` is `Literal`, or if the dialect's program has a rule that no `dst` reproduces.
  * A schedule without an occurrence after `now` gets a warning too: it can be updated, but
- * created only with
- * `allowEnded`.
+ * created only with `allowEnded`.
  *
  * @example
  * checkSchedule({ name: "report", schedule: "0 0 1 * 1" }, { now }).map(({ code }) => code);
@@ -39,10 +39,7 @@ export function checkSchedule(
   if (now !== undefined) checkInstant(now, "now");
   const { copy, problems, warnings, recurrence } = inspectSpec(spec, zones);
   if (problems.length > 0) return [...problems, ...warnings];
-  // Check `startAt` as it was written. The copy has it in UTC, without the offset that shows which
-  // date the user meant.
-  const written = typeof spec.startAt === "string" ? { ...copy, startAt: spec.startAt } : copy;
-  const settings = [...warnings, ...ineffectiveSettings(written, zones)];
+  const settings = [...warnings, ...ineffectiveSettings(asWritten(copy, spec), zones)];
   if (now === undefined) return settings;
   const ended = checkTiming(copy, { after: now, zones }).map(
     (found): Diagnostic => ({ ...found, severity: "warning" }),

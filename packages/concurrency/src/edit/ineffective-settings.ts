@@ -1,10 +1,14 @@
 import { localTime, timetable, type ZoneSource } from "@mesh/cron";
 import { type Diagnostic, parseInstant, problem } from "@mesh/input";
-import { hasCycle, type ScheduleSpec } from "../model/spec.ts";
+import { hasCycle, type ScheduleInput, type ScheduleSpec } from "../model/spec.ts";
 
 const DAY_SECONDS = 86_400;
 const DAY_MS = DAY_SECONDS * 1000;
 const NUMERIC_OFFSET = /(gmt|utc)? ?[+-]\d\d:?\d\d$/i;
+
+/** The parsed copy with `startAt` as it was written, whose offset shows which date was meant. */
+export const asWritten = (copy: ScheduleSpec, { startAt }: ScheduleInput): ScheduleSpec =>
+  typeof startAt === "string" ? { ...copy, startAt } : copy;
 
 /** A warning for each valid setting that may not mean what it seems to. `spec` is as written. */
 export function ineffectiveSettings(spec: ScheduleSpec, zones?: ZoneSource): readonly Diagnostic[] {
@@ -27,11 +31,14 @@ function intervalOfDays({ everySeconds, timezone = "UTC" }: ScheduleSpec): Diagn
 }
 
 /**
- * A warning if `startAt` is a midnight that falls on another date in the schedule's zone. With
+ * An error if `startAt` is a midnight that falls on another date in the schedule's zone. With
  * `new Date("2027-03-05")` the user means 5 March, but in New York `everyWeeks` and `everyDays`
  * would count from 4 March.
  */
-function cycleStart(spec: ScheduleSpec, zones: ZoneSource | undefined): Diagnostic | undefined {
+export function cycleStart(
+  spec: ScheduleSpec,
+  zones: ZoneSource | undefined,
+): Diagnostic | undefined {
   const { startAt = "", timezone: timeZone = "UTC" } = spec;
   if (!hasCycle(spec) || (spec.everyWeeks ?? spec.everyDays) === 1) return undefined;
   const start = parseInstant(startAt);

@@ -8,7 +8,7 @@ import {
   problem,
 } from "@mesh/input";
 import type { Interval } from "../model/interval.ts";
-import type { ScheduleInput, ScheduleSpec } from "../model/spec.ts";
+import { hasCycle, type ScheduleInput, type ScheduleSpec } from "../model/spec.ts";
 import { baseOf, type ScheduleState } from "../model/state.ts";
 import { adoptDefaults } from "../parse/adopt-defaults.ts";
 import { checkState } from "../parse/arguments.ts";
@@ -16,6 +16,7 @@ import { ScheduleSpecError } from "../parse/errors.ts";
 import { admitSpec } from "../parse/spec.ts";
 import { closeSpread, closeTiming, passOver, withBacklog } from "./backlog.ts";
 import { calendarWarnings, withoutStaleCheckpoint } from "./calendar-warnings.ts";
+import { asWritten, cycleStart } from "./ineffective-settings.ts";
 import { decideStartAt } from "./moving-start.ts";
 
 /** The fields of a spec that decide when it has occurrences. */
@@ -71,6 +72,7 @@ export function createSchedule(
   const uid = checkText(options.uid, "uid");
   checkMisplaced(spec, options, ["timezone", "timeZone", "dst", "dialect", "concurrencyPolicy"]);
   const admitted = admitSpec(spec, { zones: options.zones, suspended: false });
+  refuseUnclearCycle(asWritten(admitted, spec), options.zones);
   if (!options.allowEnded) {
     const problems = checkTiming(admitted, { after: createdAt, zones: options.zones });
     if (problems.length > 0) throw new ScheduleSpecError(problems);
@@ -103,6 +105,8 @@ export function updateSchedule(
   const admitted = admitSpec(spec, { zones: at.zones, suspended });
   if (admitted.name !== known.spec.name) throw renamed(known.spec.name, admitted.name);
   const { spec: next, start, warnings: ofStart } = decideStartAt(known, admitted, at);
+  const keepsCycle = hasCycle(known.spec) && hasSame(["startAt", "timezone"], known.spec, next);
+  if (!keepsCycle) refuseUnclearCycle(asWritten(admitted, spec), at.zones);
   const fields = Object.keys({ ...known.spec, ...next }) as (keyof ScheduleSpec)[];
   if (hasSame(fields, known.spec, next)) {
     return withWarnings(
@@ -223,4 +227,10 @@ function renamed(from: string, to: string): ScheduleSpecError {
       help: "create a schedule with the new name and delete this one",
     }),
   ]);
+}
+
+/** Throws for a new cycle that would start on another date than its `startAt` shows. */
+function refuseUnclearCycle(written: ScheduleSpec, zones: ZoneSource | undefined): void {
+  const found = cycleStart(written, zones);
+  if (found !== undefined) throw new ScheduleSpecError([found]);
 }

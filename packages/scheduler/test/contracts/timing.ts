@@ -267,14 +267,17 @@ function cycle(storeAt: StoreAt): void {
     ]);
   });
 
-  it("warns of a cycle that starts at a midnight of another local date", async () => {
+  it("refuses a new cycle that starts at a midnight of another local date", async () => {
     const { scheduler } = worldOf(storeAt);
     const timing = { schedule: "0 9 * * *", everyDays: 14, timezone: "America/New_York" };
     const apply = (name: string, startAt: Date | string) =>
       scheduler.apply({ ...timing, name, startAt, jobTemplate: { work: "w" } });
-    const { warnings } = await apply("a", new Date("2027-03-05"));
-    expect(warnings).toMatchObject([{ code: "timing.cycle-start" }]);
+    await expect(apply("a", new Date("2027-03-05"))).rejects.toThrow("2027-03-05T00:00-05:00");
     expect((await apply("a", "2027-03-04T19:00-05:00")).warnings).toEqual([]);
+    expect(await apply("a", new Date("2027-03-05"))).toMatchObject({
+      outcome: "unchanged",
+      warnings: [{ code: "timing.cycle-start" }],
+    });
     await expect(apply("b", "2027-03-05")).rejects.toThrow("2027-03-05T00:00-05:00");
   });
 }
