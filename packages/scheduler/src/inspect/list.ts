@@ -37,10 +37,7 @@ export interface JobsQuery extends JobsFilter {
    * with the unfinished Jobs. Pass the same order with each `cursor`.
    */
   readonly order?: "newest" | "oldest" | undefined;
-  /**
-   * How many matching Jobs to skip, from 0 to 10 000. It is refused together with `cursor`. With
-   * any offset, a search reads up to 50 times as far, to fill the page.
-   */
+  /** How many matching Jobs to skip, from 0 to 10 000. It is refused together with `cursor`. */
   readonly offset?: number | undefined;
   /** Adds the latest `progress` of each Job that has reported any, with one more statement. */
   readonly includeProgress?: boolean | undefined;
@@ -51,7 +48,7 @@ export interface JobsPage {
   readonly items: readonly (JobDetails & Pick<JobReports, "progress">)[];
   /** Absent on the last page. */
   readonly cursor?: string;
-  /** A search, or a list of large inputs, reached its bound early. Continue with `cursor`. */
+  /** Large inputs have ended the page before its `limit`. Continue with `cursor`. */
   readonly isPartial?: true;
 }
 
@@ -62,8 +59,7 @@ export type JobCounts = Readonly<Record<string, Readonly<Record<JobStatus, numbe
 const EXTRA_CANDIDATES = 3_000;
 const MAX_BYTES = 8_000_000;
 const SCAN_SIZE = 750;
-/** A page with an offset takes at most this many bounded reads. Each skips up to `SKIP_SIZE`. */
-const MAX_READS = 50;
+/** The most Jobs that one read skips for an offset. */
 const SKIP_SIZE = 1_000;
 
 export const NO_JOBS: JobCounts[string] = {
@@ -105,21 +101,17 @@ async function findPage(
   const filter = await resolveFilter(runtime, given);
   const start =
     cursor === undefined ? { after: undefined, skip: offset ?? 0 } : parsePageStart(cursor);
-  const hasOffset = offset !== undefined || start.skip > 0;
-  if (order === undefined && !hasOffset) return findJobs(runtime, { ...filter, cursor });
-  const direction = order === "oldest" ? "asc" : "desc";
-  return findFrom(runtime, filter, {
-    ...start,
-    order: direction,
-    maxReads: hasOffset ? MAX_READS : 1,
-  });
+  return findFrom(runtime, filter, { ...start, order: order === "oldest" ? "asc" : "desc" });
 }
 
-/** Up to `limit` matching Jobs from a start, which counts them in the sequence of `findJobs`. */
+/**
+ * Up to `limit` matching Jobs from a start, which counts them in the sequence of `findJobs`. It
+ * repeats bounded reads until the page is full, so that a rare match is not reported as none.
+ */
 async function findFrom(
   runtime: Runtime,
   filter: FindQuery,
-  { order, maxReads, ...start }: PageStart & Pick<JobScan, "order"> & { readonly maxReads: number },
+  { order, ...start }: PageStart & Pick<JobScan, "order">,
 ): Promise<FoundPage> {
   const { limit, unique, status } = filter;
   const all = selectionOf(runtime, filter);
@@ -135,7 +127,7 @@ async function findFrom(
   const selection = hasHolders ? finishedOf(keyed) : keyed;
   let { after } = start;
   let skip = Math.max(0, start.skip - holders.length);
-  for (let reads = 0; reads < maxReads; reads += 1) {
+  do {
     // Skipped Jobs are read as a bulk call reads them, so that large ones never fill the heap.
     const isBulk = skip > 0;
     const size = isBulk ? Math.min(skip, SKIP_SIZE) : limit - records.length;
@@ -145,9 +137,8 @@ async function findFrom(
     else records.push(...found.records);
     after = found.next;
     if (after === undefined) return { records };
-    if (records.length === limit || sumOf(records, oversizeOf) >= MAX_LIST_BYTES) break;
-  }
-  return { records, next: after, skip };
+  } while (records.length < limit && sumOf(records, oversizeOf) < MAX_LIST_BYTES);
+  return { records, next: after };
 }
 
 type FindQuery = ResolvedFilter & { readonly cursor?: string | undefined; readonly limit: number };

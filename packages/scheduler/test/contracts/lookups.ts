@@ -59,10 +59,9 @@ export function lookupContract(name: string, metered: MakeMeteredStore): void {
       await scheduler.enqueue({ work: "succeed", id: "plain" });
       await scheduler.runDue();
       await copy("plain", MANY);
-      const first = await cheaply(() => scheduler.jobs({ unique: "k" }));
-      const second = await cheaply(() => scheduler.jobs({ unique: "k", cursor: first.cursor }));
-      expect(first).toMatchObject({ items: [], isPartial: true });
-      expect(second).toEqual({ items: [expect.objectContaining({ id: "keyed" })] });
+      expect(await cheaply(() => scheduler.jobs({ unique: "k" }))).toEqual({
+        items: [expect.objectContaining({ id: "keyed" })],
+      });
       const dryRun = (filter: object) =>
         cheaply(() => scheduler.deleteMany({ ...filter, dryRun: true }));
       expect(await dryRun({ unique: "k" })).toEqual({ count: 1 });

@@ -331,14 +331,13 @@ function cancellingMany(make: Make): void {
 /** Searches and bulk changes of more Jobs than one page holds. */
 export function manageVolumeContract(name: string, make: Make): void {
   describe(`many Jobs on ${name}`, () => {
-    it("reports that a search reached its bound, and continues from the cursor", async () => {
+    it("finds a Job behind 20 000 others with one call", async () => {
       const { scheduler } = await open(make);
       await scheduler.enqueue({ work: "ok", id: "0-needle" });
       for (let i = 0; i < 4; i += 1) await scheduler.enqueueMany(Array(5000).fill({ work: "ok" }));
-      let page = await scheduler.jobs({ search: "-needle" });
-      expect(page).toEqual({ items: [], isPartial: true, cursor: expect.any(String) });
-      while (page.cursor) page = await scheduler.jobs({ search: "-needle", cursor: page.cursor });
-      expect(page.items).toMatchObject([{ id: "0-needle" }]);
+      const items = [expect.objectContaining({ id: "0-needle" })];
+      expect(await scheduler.jobs({ search: "-needle" })).toEqual({ items });
+      expect(await scheduler.jobs({ search: "-thread" })).toEqual({ items: [] });
       expect(await scheduler.cancelMany({ search: "-needle" })).toEqual({ count: 1 });
     });
 

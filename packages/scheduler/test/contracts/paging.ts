@@ -107,12 +107,12 @@ export function pagingContract(name: string, metered: MakeMeteredStore): void {
         (await scheduler.jobs({ limit: 2, ...query })).items.map(({ id }) => id);
       expect(await ids({ offset: 10_000 })).toEqual([2, 1].map(idOf));
       expect(await ids({ offset: 10_000, order: "oldest" })).toEqual([10_000, 10_001].map(idOf));
-      expect(await scheduler.jobs({ search: "ü", limit: 2 })).toHaveProperty("isPartial", true);
+      expect(await ids({ search: "ü" })).toEqual([9_999, 6_666].map(idOf));
       expect(await ids({ search: "ü", offset: 0 })).toEqual([9_999, 6_666].map(idOf));
       expect(await ids({ search: "ü", offset: 2 })).toEqual([3_333, 0].map(idOf));
     });
 
-    it("a cursor completes an offset that one call has not reached", async () => {
+    it("a page is full however many reads its offset takes", async () => {
       const { scheduler, store, enqueue } = await serviceOn(make);
       await enqueue(80, (n) => ({ work: "mail", id: `j${n}` }));
       const all = await follow(scheduler, {});
@@ -121,7 +121,7 @@ export function pagingContract(name: string, metered: MakeMeteredStore): void {
       // As if each read reached its bound after one Job.
       manage.scan = (query) => scan.call(manage, { ...query, limit: 1 });
       const query = { offset: 70, limit: 5 };
-      expect(await scheduler.jobs(query)).toMatchObject({ items: [], isPartial: true });
+      expect((await scheduler.jobs(query)).items).toHaveLength(5);
       expect(await follow(scheduler, query)).toEqual(all.slice(70));
     });
 
