@@ -54,25 +54,31 @@ async function startOn(release: string, serverData: "released" | "empty") {
   return { mesh, outcomes };
 }
 
-it.each(["938587e", "e67ec33", "9348852", "2726143", "531be66c", "6ccc9d0e", "5172e100"] as const)(
-  "an agent continues the journal of %s",
-  async (release) => {
-    const { mesh, outcomes } = await startOn(release, "released");
-    // Neither the run-once step nor the last occurrence is repeated.
-    await expect
-      .poll(outcomes, WAIT)
-      .toEqual([
-        "container.started greeter/tick",
-        "container.succeeded greeter/tick",
-        "job.succeeded unreported",
-      ]);
-    expect(await mesh.tasks("default", { job: "unreported" })).toMatchObject([
-      { output: "finished offline\n" },
+it.each([
+  "938587e",
+  "e67ec33",
+  "9348852",
+  "2726143",
+  "531be66c",
+  "6ccc9d0e",
+  "5172e100",
+  "0.6.0",
+] as const)("an agent continues the journal of %s", async (release) => {
+  const { mesh, outcomes } = await startOn(release, "released");
+  // Neither the run-once step nor the last occurrence is repeated.
+  await expect
+    .poll(outcomes, WAIT)
+    .toEqual([
+      "container.started greeter/tick",
+      "container.succeeded greeter/tick",
+      "job.succeeded unreported",
     ]);
-  },
-);
+  expect(await mesh.tasks("default", { job: "unreported" })).toMatchObject([
+    { output: "finished offline\n" },
+  ]);
+});
 
-it.each(["6ccc9d0e", "5172e100"])(
+it.each(["6ccc9d0e", "5172e100", "0.6.0"])(
   "a step gets the secret that an agent of %s has stored, if the server lacks it",
   async (release) => {
     const { outcomes } = await startOn(release, "empty");

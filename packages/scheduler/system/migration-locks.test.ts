@@ -90,6 +90,7 @@ it.each([
   "531be66c",
   "6ccc9d0e",
   "5172e100",
+  "0.6.0",
   ROUTINES_ONLY,
 ])("an upgrade from %s has locked every table that it alters beforehand", async (origin) => {
   const pool = await outdatedStore(origin);

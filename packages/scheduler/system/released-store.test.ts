@@ -16,6 +16,7 @@ import {
   releasedBasicContract,
   type TestDatabase,
 } from "../test/contracts/released-store.ts";
+import { releasedTurnsContract } from "../test/contracts/released-turns.ts";
 import { releasedWaitsContract } from "../test/contracts/released-waits.ts";
 import { postgresStore } from "../test/support/internal-stores.ts";
 import { freshDatabase } from "./fresh-database.ts";
@@ -109,5 +110,12 @@ describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)(
   "the PostgreSQL dump of 5172e100, with Jobs in steps, children and messages, and calls from SQL",
   () => {
     releasedStepsContract(storeIn("5172e100"));
+  },
+);
+
+describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)(
+  "the PostgreSQL dump of 0.6.0, with runs that wait for their turn, and Jobs from SQL",
+  () => {
+    releasedTurnsContract(storeIn("0.6.0"));
   },
 );

@@ -103,17 +103,20 @@ export function releasedDataContract(
   });
 
   const hasConstraints = views.jobs.some(({ state }) => state.job.spec.waitForBackground);
-  const isOf050 = views.jobs.some(({ state }) => state.job.spec.name === MARKED_JOB.name);
+  const hasJob = (name: string) => views.jobs.some(({ state }) => state.job.spec.name === name);
+  const isSince050 = hasJob(MARKED_JOB.name);
+  const isSince060 = hasJob("informed");
 
   it("sends the same tasks, but only to an agent of 0.5.0 or later", async () => {
     const bench = await openAsStored();
-    if (!isOf050) {
+    if (!isSince050) {
       expect((await refusalOf(bench.host.tasks())).error.code).toBe("agent.outdated");
       await upgrade(bench, "manual");
     }
     const sorted = (tasks: typeof assignments) => sortBy(tasks, ({ taskId }) => taskId);
-    const tasks = (await bench.host.tasks()).map(({ isIrreplaceable: _, ...task }) => task);
-    expect(sorted(tasks)).toEqual(sorted(assignments));
+    const tasks = await bench.host.tasks();
+    const sent = isSince060 ? tasks : tasks.map(({ isIrreplaceable: _, ...task }) => task);
+    expect(sorted(sent)).toEqual(sorted(assignments));
   });
 
   it("finishes every waiting Job, and a new run of every schedule, on current nodes", async () => {
@@ -177,7 +180,7 @@ export function releasedDataContract(
     });
   }
 
-  if (isOf050) {
+  if (isSince050 && !isSince060) {
     it("takes the manifests of a Job and a CronJob with such constraints as unchanged", async () => {
       const { mesh, settle } = await open();
       const read = async () => [await mesh.jobs("default"), await mesh.runs()];
@@ -204,6 +207,41 @@ export function releasedDataContract(
       expect([await apply(true), await stored()]).toEqual(["updated", RELEASED_LIMITS]);
       expect([await apply(false), await apply(false)]).toEqual(["updated", "unchanged"]);
       expect((await stored())?.limits).toEqual({ cpu: "none", memory: "none" });
+    });
+  }
+
+  if (isSince060) {
+    it("takes the manifests of a Job and a CronJob without limits as unchanged", async () => {
+      const { mesh } = await open();
+      expect([
+        await mesh.applyCronJob("default", MARKED_CRON_JOB),
+        await mesh.applyJob("default", MARKED_JOB),
+      ]).toMatchObject([{ outcome: "unchanged" }, { outcome: "unchanged" }]);
+    });
+
+    it("prunes the waiting Job and the module of an owner", async () => {
+      const { mesh } = await open();
+      const files = { owner: "infra", keep: [], keepJobs: [], keepModules: [] };
+      expect((await mesh.prune("team", files)).deletions).toEqual([
+        { kind: "Job", name: "seed" },
+        { kind: "Module", name: "cache" },
+      ]);
+      expect((await mesh.jobs("team")).map(({ state }) => state.job.spec.name)).toEqual([
+        "waiting",
+      ]);
+      expect(await mesh.modules()).toHaveLength(views.modules.length - 1);
+    });
+
+    it("moves a lost node's task only to a spare node that its agent knew of", async () => {
+      const bench = await open();
+      const spares = ["informed-spare", "uninformed-spare"].map((node) => hostOf(bench, node));
+      for (const spare of spares) await spare.beat();
+      await bench.advance(11 * MINUTE);
+      expect(await Promise.all(spares.map((spare) => spare.tasks()))).toMatchObject([
+        [{ jobName: "informed", attempt: 2 }],
+        [],
+      ]);
+      expect((await bench.jobOf("uninformed")).status).toBe("running");
     });
   }
 

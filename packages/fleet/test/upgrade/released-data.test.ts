@@ -17,6 +17,7 @@ describe.each([
   "531be66c",
   "6ccc9d0e",
   "5172e100",
+  "0.6.0",
 ] as const)("a data folder of release %s", (release) => {
   releasedDataContract(recordingOf(release), async (now) => {
     const dataDir = unpackServer(release, temporaryFolder());
@@ -33,6 +34,7 @@ describe.each([
   "531be66c",
   "6ccc9d0e",
   "5172e100",
+  "0.6.0",
 ] as const)("a backup of release %s", (release) => {
   releasedDataContract(recordingOf(release), async (now) => {
     const dataDir = temporaryFolder();

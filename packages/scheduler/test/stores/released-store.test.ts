@@ -17,6 +17,7 @@ import {
   releasedBasicContract,
   type TestDatabase,
 } from "../contracts/released-store.ts";
+import { releasedTurnsContract } from "../contracts/released-turns.ts";
 import { releasedWaitsContract } from "../contracts/released-waits.ts";
 import { sqliteStore } from "../support/internal-stores.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
@@ -87,4 +88,8 @@ describe("the SQLite file of 6ccc9d0e, with lost values and rate limits", () => 
 
 describe("the SQLite file of 5172e100, with Jobs in steps, children and messages", () => {
   releasedStepsContract(storeIn("5172e100"));
+});
+
+describe("the SQLite file of 0.6.0, with runs that wait for their turn, and shared settings", () => {
+  releasedTurnsContract(storeIn("0.6.0"));
 });
