@@ -1,12 +1,12 @@
 import { localTime, type TimingInput, timetable } from "@mesh/cron";
 import { describe, expect, it } from "vitest";
-import { checkSchedule, createSchedule, updateSchedule } from "../src/index.ts";
+import { checkSchedule, createSchedule, type ScheduleInput, updateSchedule } from "../src/index.ts";
 
 const now = Date.parse("2027-01-01T00:00Z");
 const pay = { name: "pay", schedule: "0 9 * * *", everyDays: 14, timezone: "America/New_York" };
 const instantsIn = (help = "") => help.match(/\d{4}-\d\d-\d\dT[\d:]+(Z|[+-]\d\d:\d\d)/g) ?? [];
 
-const create = (spec) => createSchedule(spec, { uid: "u", now });
+const create = (spec: ScheduleInput) => createSchedule(spec, { uid: "u", now });
 const REFUSAL = expect.objectContaining({
   diagnostics: [expect.objectContaining({ code: "timing.cycle-start", severity: "error" })],
 });
