@@ -87,6 +87,7 @@ describe("a cycle from a midnight that is another local date", () => {
     { startAt: "2027-03-01T00:00-05:00" },
     { startAt: "2027-03-05T00:00Z", timezone: "Asia/Tokyo" },
     { startAt: "2027-03-05T00:00Z", everyDays: undefined },
+    { startAt: "2027-03-05T00:00Z", everyDays: 1 },
   ])("is refused as an edit of %j", (fields) => {
     const spec = { ...pay, startAt: "2027-03-05T00:00Z" };
     expect(() => updateSchedule(create({ ...pay, ...fields }), spec, { now })).toThrow(REFUSAL);

@@ -56,6 +56,6 @@ export function cycleStart(
     .find((text) => text.startsWith(date));
   if (midnight === undefined) return undefined;
   const message = `the cycle starts on ${actual.slice(0, 10)}, the date of startAt in ${timeZone}`;
-  const help = `to start on ${date}, write ${midnight}; to keep the present days, write ${actual}`;
+  const help = `to start on ${date}, write ${midnight}; to keep ${actual.slice(0, 10)}, write ${actual}`;
   return problem("timing.cycle-start", "/startAt", message, { help });
 }

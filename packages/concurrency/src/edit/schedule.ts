@@ -8,7 +8,7 @@ import {
   problem,
 } from "@mesh/input";
 import type { Interval } from "../model/interval.ts";
-import { hasCycle, type ScheduleInput, type ScheduleSpec } from "../model/spec.ts";
+import type { ScheduleInput, ScheduleSpec } from "../model/spec.ts";
 import { baseOf, type ScheduleState } from "../model/state.ts";
 import { adoptDefaults } from "../parse/adopt-defaults.ts";
 import { checkState } from "../parse/arguments.ts";
@@ -105,7 +105,8 @@ export function updateSchedule(
   const admitted = admitSpec(spec, { zones: at.zones, suspended });
   if (admitted.name !== known.spec.name) throw renamed(known.spec.name, admitted.name);
   const { spec: next, start, warnings: ofStart } = decideStartAt(known, admitted, at);
-  const keepsCycle = hasCycle(known.spec) && hasSame(["startAt", "timezone"], known.spec, next);
+  const hadCycle = (known.spec.everyWeeks ?? known.spec.everyDays ?? 1) > 1;
+  const keepsCycle = hadCycle && hasSame(["startAt", "timezone"], known.spec, next);
   if (!keepsCycle) refuseUnclearCycle(asWritten(admitted, spec), at.zones);
   const fields = Object.keys({ ...known.spec, ...next }) as (keyof ScheduleSpec)[];
   if (hasSame(fields, known.spec, next)) {

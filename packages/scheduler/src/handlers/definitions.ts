@@ -180,7 +180,7 @@ export function definitionsOf(
         const declared = directory.queues.find((one) => one.name === name);
         return declared && declared.declaredLimits === limitsText(limits) ? [] : name;
       }),
-    async declare(emit, select = async (names) => names) {
+    async declare(emit, select = async (owned) => ({ owned })) {
       if (own.records.length === 0) return;
       const found = await flow.handlers();
       directory = queueDirectory(complete(found));
@@ -192,7 +192,12 @@ export function definitionsOf(
       };
       const differing = mergeRecords(own.records, found).filter(differs);
       if (differing.length === 0) return;
-      const selected = new Set(await select(differing.map(({ work }) => work)));
+      const { owned, ownedExceptLimits = [] } = await select(differing.map(({ work }) => work));
+      const partial = differing
+        .filter(({ work, isQueueOnly }) => !isQueueOnly && ownedExceptLimits.includes(work))
+        .map((record) => ({ ...record, limits: before.get(record.work)?.limits }))
+        .filter(differs);
+      const selected = new Set(owned);
       const queueOf = ({ work, queue }: HandlerRecord): string | undefined =>
         selected.has(work) ? queue : before.get(work)?.queue;
       const used = new Set(own.records.filter((one) => !one.isQueueOnly).map(queueOf));
@@ -201,10 +206,10 @@ export function definitionsOf(
       for (const { work, isQueueOnly } of own.records) {
         if (isQueueOnly && before.has(work) && !used.has(work)) selected.delete(work);
       }
-      const changed = differing.filter(({ work }) => selected.has(work));
+      const changed = [...differing.filter(({ work }) => selected.has(work)), ...partial];
       if (changed.length === 0) return;
       await flow.saveHandlers(changed);
-      const others = found.filter(({ work }) => !selected.has(work));
+      const others = found.filter(({ work }) => !changed.some((one) => one.work === work));
       directory = queueDirectory(complete([...others, ...changed]));
       for (const record of changed) {
         const { work } = record;

@@ -48,7 +48,7 @@ export interface JobsPage {
   readonly items: readonly (JobDetails & Pick<JobReports, "progress">)[];
   /** Absent on the last page. */
   readonly cursor?: string;
-  /** Large inputs have ended the page before its `limit`. Continue with `cursor`. */
+  /** Large inputs, or the bound of an HTTP request, ended the page early. Continue with `cursor`. */
   readonly isPartial?: true;
 }
 
@@ -59,6 +59,8 @@ export type JobCounts = Readonly<Record<string, Readonly<Record<JobStatus, numbe
 const EXTRA_CANDIDATES = 3_000;
 const MAX_BYTES = 8_000_000;
 const SCAN_SIZE = 750;
+/** A page of the dashboard's API takes at most this many bounded reads, so that a request ends. */
+const MAX_REQUEST_READS = 50;
 /** The most Jobs that one read skips for an offset. */
 const SKIP_SIZE = 1_000;
 
@@ -105,8 +107,8 @@ async function findPage(
 }
 
 /**
- * Up to `limit` matching Jobs from a start, which counts them in the sequence of `findJobs`. It
- * repeats bounded reads until the page is full, so that a rare match is not reported as none.
+ * Up to `limit` matching Jobs from a start. It repeats bounded reads until the page is full, so
+ * that a rare match is not reported as none.
  */
 async function findFrom(
   runtime: Runtime,
@@ -127,7 +129,8 @@ async function findFrom(
   const selection = hasHolders ? finishedOf(keyed) : keyed;
   let { after } = start;
   let skip = Math.max(0, start.skip - holders.length);
-  do {
+  const maxReads = runtime.redactor === undefined ? Infinity : MAX_REQUEST_READS;
+  for (let reads = 0; reads < maxReads; reads += 1) {
     // Skipped Jobs are read as a bulk call reads them, so that large ones never fill the heap.
     const isBulk = skip > 0;
     const size = isBulk ? Math.min(skip, SKIP_SIZE) : limit - records.length;
@@ -137,8 +140,9 @@ async function findFrom(
     else records.push(...found.records);
     after = found.next;
     if (after === undefined) return { records };
-  } while (records.length < limit && sumOf(records, oversizeOf) < MAX_LIST_BYTES);
-  return { records, next: after };
+    if (records.length === limit || sumOf(records, oversizeOf) >= MAX_LIST_BYTES) break;
+  }
+  return { records, next: after, skip };
 }
 
 type FindQuery = ResolvedFilter & { readonly cursor?: string | undefined; readonly limit: number };

@@ -37,8 +37,8 @@ export function periodsOf(days: KeepDays): Pick<Runtime, "retention" | "keep"> {
 const sharedAt = /* @__PURE__ */ new WeakMap<object, Instant>();
 
 /**
- * Stores this process's periods and adopts the others, at most hourly. Call it before deleting
- * anything. A stored period lapses when no process has renewed it for that long.
+ * Stores this process's settings and adopts the others' periods, at most hourly. Call it before
+ * deleting anything. A stored period lapses when no process has renewed it for that long.
  */
 export async function shareKeepDays(runtime: Runtime): Promise<void> {
   const { store, ownDays, retention, keep } = runtime;
@@ -50,7 +50,7 @@ export async function shareKeepDays(runtime: Runtime): Promise<void> {
     const asked = stored.filter(({ name }) => name === settingOf(subject));
     if (asked.length > 0) days[subject] ??= Math.max(...asked.map(({ value }) => Number(value)));
   }
-  await store.settings.save(raisedPeriods(ownDays, now));
+  await store.settings.save(runtime.ownSettings());
   const periods = periodsOf(days);
   Object.assign(retention, periods.retention);
   Object.assign(keep, periods.keep);

@@ -17,6 +17,7 @@ import type { KeepDays, Retention } from "../model/writes.ts";
 import type { ServedQueue } from "../stores/exchange.ts";
 import type { Declared, HandlerRecord } from "../stores/flow.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
+import type { SharedSetting } from "../stores/settings.ts";
 import type { InternalStore } from "../stores/store.ts";
 import type { EventListener } from "./listener.ts";
 import type { Mutex } from "./mutex.ts";
@@ -36,6 +37,8 @@ export interface Runtime {
   readonly keep: KeptRecords;
   /** The periods of `retention` and `keep` that this process sets. It adopts the others. */
   readonly ownDays: KeepDays;
+  /** The options of this process that the others must respect, as they are stored now. */
+  readonly ownSettings: () => readonly SharedSetting[];
   readonly emit: (event: SchedulerEvent) => void;
   readonly listener?: EventListener | undefined;
   /** Called with everything that happens here. */
@@ -107,6 +110,13 @@ export interface Recorder {
   flush(): Promise<void>;
 }
 
+/** The handlers and queues whose stored records a worker may overwrite. */
+export interface OwnedNames {
+  readonly owned: readonly string[];
+  /** Handlers of which it may overwrite all but the limits, which another worker's queue has set. */
+  readonly ownedExceptLimits?: readonly string[];
+}
+
 /** The handlers of this process, and what workers have stored about the others. */
 export interface Definitions {
   /** It grows with each `register`. */
@@ -157,7 +167,7 @@ export interface Definitions {
    */
   declare(
     emit: (event: SchedulerEvent) => void,
-    select?: (works: readonly string[]) => Promise<readonly string[]>,
+    select?: (works: readonly string[]) => Promise<OwnedNames>,
   ): Promise<void>;
 }
 

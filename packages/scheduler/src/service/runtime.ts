@@ -14,18 +14,18 @@ import { mutex } from "../runtime/mutex.ts";
 import { type InternalStore, internalOf } from "../stores/store.ts";
 import { createRecorder } from "../worker/recorder.ts";
 import type { SchedulerOptions } from "./options.ts";
-import { settingsRenewer } from "./shared-settings.ts";
+import { settingsOf, settingsRenewer } from "./shared-settings.ts";
 
 /** What all parts share, with the defaults of the options. */
 export function runtimeOf(
   options: Pick<
     SchedulerOptions<WorkByName>,
-    "store" | "onEvent" | "keepDays" | "zones" | "work" | "maxInputBytes"
+    "store" | "onEvent" | "keepDays" | "zones" | "work" | "maxInputBytes" | "redact"
   >,
   definitions?: Definitions,
 ): Runtime {
   const store = internalOf(options.store);
-  const { onEvent, keepDays = {}, zones = lazySystemZones, work = {} } = options;
+  const { onEvent, keepDays = {}, zones = lazySystemZones, work = {}, redact = [] } = options;
   const { jobs: cancelled, succeeded = cancelled, failed = cancelled, ledger, evidence } = keepDays;
   const ownDays = { cancelled, succeeded, failed, ledger, evidence };
   const periods = periodsOf(ownDays);
@@ -47,6 +47,7 @@ export function runtimeOf(
     retention,
     keep: periods.keep,
     ownDays,
+    ownSettings: () => settingsOf(ownDays, redact, store.now()),
     watchers,
     listener,
     emit(event) {
@@ -81,10 +82,7 @@ function warn({ type, message }: SchedulerEvent): void {
 const SLOW_OPENING_MS = 1_000;
 
 /** Opens the store on first use, and again after `close`. */
-export function storeOpener(
-  runtime: Runtime,
-  redact?: readonly string[],
-): {
+export function storeOpener(runtime: Runtime): {
   open(transaction?: unknown): Promise<Runtime>;
   /** For a call with a transaction, if it has nothing to wait for. */
   openNow(transaction: unknown): Runtime | undefined;
@@ -100,7 +98,7 @@ export function storeOpener(
   /** The last opening that succeeded. */
   let finished: Promise<void> | undefined;
   let endWarnings: (() => void) | undefined;
-  const renewSettings = settingsRenewer(runtime, redact);
+  const renewSettings = settingsRenewer(runtime);
   let renewal: Promise<void> | undefined;
   /** The tables are made at the first use. A failure is tried again at the next. */
   const begin = (): Promise<Runtime> => {

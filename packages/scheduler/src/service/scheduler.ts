@@ -81,7 +81,7 @@ export function createScheduler<W extends WorkByName>(options: SchedulerOptions<
   const exclusively = mutex();
 
   const runtime = withRecorder({ ...runtimeOf(options, definitions), calls: () => scheduler });
-  const { open, openNow, abandonOpening, close } = storeOpener(runtime, options.redact);
+  const { open, openNow, abandonOpening, close } = storeOpener(runtime);
   const waiter = jobWaiter(open);
   const runner = dueRunner(runtime, open, handlers, options);
   const works = (): readonly string[] => [...handlers.keys()];

@@ -3,7 +3,7 @@ import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
 import { decideOwnership } from "../handlers/declarations.ts";
 import { catchUpWithDefinitions } from "../jobs/late-defaults.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { OwnedNames, Runtime } from "../runtime/context.ts";
 import type { WorkerState } from "./state.ts";
 
 // Keeps a worker's listing (its entry in `workers()`) alive, and stores the limits and defaults
@@ -74,7 +74,7 @@ export async function enlist(runtime: Runtime, self: Listed): Promise<Presence["
 export async function declareHandlers(runtime: Runtime, self: Listed): Promise<void> {
   await catchUpWithDefinitions(runtime, self.works);
   await runtime.definitions?.declare(runtime.emit, (names) =>
-    readOwnership(runtime, self, { names, isStarting: true }).then(({ owned }) => owned),
+    readOwnership(runtime, self, { names, isStarting: true }),
   );
 }
 
@@ -91,9 +91,9 @@ export function reconciler(runtime: Runtime, self: Listed): () => Promise<Instan
     if (waitMs > 0) return store.now() + Math.ceil(waitMs);
     let nextAt = store.now() + self.leaseMs / 3;
     await definitions?.declare(emit, async (names) => {
-      const { owned, until } = await readOwnership(runtime, self, { names, isStarting: false });
-      nextAt = Math.min(nextAt, until);
-      return owned;
+      const ownership = await readOwnership(runtime, self, { names, isStarting: false });
+      nextAt = Math.min(nextAt, ownership.until);
+      return ownership;
     });
     // Set only after a success. Otherwise the next call would return early without an error, which
     // the loop would take for the end of an outage.
@@ -107,8 +107,9 @@ async function readOwnership(
   { store, definitions }: Runtime,
   self: Listed,
   { names, isStarting }: { readonly names: readonly string[]; readonly isStarting: boolean },
-): Promise<ReturnType<typeof decideOwnership>> {
-  const workers = (await store.flow.workers()).map((worker) => ({
+): Promise<OwnedNames & { readonly until: Instant }> {
+  const workers = await store.flow.workers();
+  const withQueues = workers.map((worker) => ({
     ...worker,
     works: worker.works.flatMap((work) => [work, definitions?.queueOf(work) ?? work]),
   }));
@@ -116,7 +117,11 @@ async function readOwnership(
   const served = new Set(self.works);
   const works = names.filter((name) => served.has(name) || !definitions?.handlers.has(name));
   const contender = { ...self, works, declares: definitions?.declares() };
-  return decideOwnership({ self: contender, workers, isStarting, now: store.now() });
+  const facts = { self: contender, isStarting, now: store.now() };
+  const { owned, until } = decideOwnership({ ...facts, workers: withQueues });
+  // A worker that has only joined the queue of a handler cannot store that handler's defaults.
+  const asHandler = decideOwnership({ ...facts, workers }).owned;
+  return { owned, until, ownedExceptLimits: asHandler.filter((name) => !owned.includes(name)) };
 }
 
 async function saveListing(

@@ -1,8 +1,10 @@
 import * as fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
+import { StoreError } from "../../src/errors/errors.ts";
 import type { HandlerContext } from "../../src/index.ts";
 import { type MakeStore, serviceOn } from "../support/dashboard.ts";
 import { databaseOf } from "../support/internal-stores.ts";
+import { eventually } from "../support/time.ts";
 import { everyResponse, placesOf } from "./credentials.ts";
 
 const ORDINARY = {
@@ -249,6 +251,19 @@ export function dashboardCredentialsContract(name: string, make: MakeStore): voi
       });
       expect(await shown(connect())).toEqual(hidden);
     });
+
+    it.each(["counts", "start"] as const)(
+      "stores the hidden fields after an outage has lost their write, with %s",
+      async (call) => {
+        const { store, connect } = await serviceOn(make);
+        const save = vi.spyOn(store.settings, "save");
+        save.mockRejectedValueOnce(new StoreError("unreachable", "no response", "wait"));
+        const service = connect({ redact: ["iban"] });
+        if (call === "counts") await service.counts();
+        await service[call]();
+        await eventually(() => store.settings.list()).toMatchObject([{ value: "iban" }]);
+      },
+    );
 
     it("does not show a credential because another process does", async () => {
       const { connect, get } = await serviceOn(make);

@@ -65,18 +65,33 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
       ["limits", "only defaults", { work: { a: atMost(2) } }, { a: retried }],
       ["defaults", "a plain function", { work: { a: retried } }, { a: handler }],
       ["a queue", "a plain function", { work: { a: inQueue }, queues }, { a: handler }],
-      ["a queue's limits", "only its name", { work: { a: inQueue }, queues }, { a: inQueue }],
+      ["a queue's limits", "none for it", { work: { a: inQueue }, queues }, { a: inQueue }],
     ])("keeps %s beside a later worker with %s, until their worker stops", async (...row) => {
       const [, , { work, ...options }, lesser] = row;
       const { clock, store, flow } = await setUp();
       const first = await started(work, { store, ...options });
       const declared = await flow.handlers();
       clock.now += 1;
-      const second = await started(lesser, { store });
+      const second = await started(lesser, {
+        store,
+        queues: lesser.a === inQueue ? { q: {} } : {},
+      });
       expect(await flow.handlers()).toEqual(declared);
       await first.scheduler.stop();
       await second.eventOf("work.changed");
       expect(await flow.handlers()).not.toEqual(declared);
+    });
+
+    it("stores a handler beside a worker that only has limits for the queue of its name", async () => {
+      const { clock, store, stored } = await setUp();
+      await started({ b: { handler, queue: "a" } }, { store, queues: { a: queues.q } });
+      const limits = JSON.stringify(queues.q);
+      for (const backoffLimit of [7, 8]) {
+        clock.now += 1;
+        await started({ a: { handler, defaults: { backoffLimit } } }, { store });
+        const defaults = JSON.stringify({ backoffLimit });
+        expect(await stored()).toEqual({ work: "a", queue: "a", limits, defaults });
+      }
     });
 
     it("runs a script's plain function under the limits of a live worker", async () => {

@@ -112,8 +112,8 @@ export function pagingContract(name: string, metered: MakeMeteredStore): void {
       expect(await ids({ search: "ü", offset: 2 })).toEqual([3_333, 0].map(idOf));
     });
 
-    it("a page is full however many reads its offset takes", async () => {
-      const { scheduler, store, enqueue } = await serviceOn(make);
+    it("a page is full however many reads it takes, but an HTTP request has a bound", async () => {
+      const { scheduler, store, enqueue, get } = await serviceOn(make);
       await enqueue(80, (n) => ({ work: "mail", id: `j${n}` }));
       const all = await follow(scheduler, {});
       const manage = store.manage;
@@ -123,6 +123,9 @@ export function pagingContract(name: string, metered: MakeMeteredStore): void {
       const query = { offset: 70, limit: 5 };
       expect((await scheduler.jobs(query)).items).toHaveLength(5);
       expect(await follow(scheduler, query)).toEqual(all.slice(70));
+      const first = await get("job-list");
+      const rest = await get("job-list", { cursor: first.cursor });
+      expect([first.items.length, first.isPartial, rest.items.length]).toEqual([50, true, 30]);
     });
 
     async function withReports(makeStore: (now: () => number) => InternalStore) {

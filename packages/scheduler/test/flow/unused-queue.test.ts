@@ -15,6 +15,6 @@ it("workers do not overwrite the limits of a queue that their handlers have left
   await definitionsOf(store, { a() {} }).declare(emit);
   expect(changes.splice(0)).toHaveLength(2);
   // The last worker owns the handler, and neither of the others sees a contender for the queue.
-  for (const worker of earlier) await worker.declare(emit, async () => ["q"]);
+  for (const worker of earlier) await worker.declare(emit, async () => ({ owned: ["q"] }));
   expect(changes).toEqual([]);
 });

@@ -161,7 +161,8 @@ const slotsOf = (pool: PostgresPool): Semaphore =>
 
 /** Whether a request waits for a client, because all are in use. */
 export const hasQueue = (pool: PostgresPool): boolean =>
-  slotsInUse(pool) >= sizeOf(pool) && ((pool as PoolState).waitingCount ?? 0) > 0;
+  slotsOf(pool).hasWaiting() ||
+  (slotsInUse(pool) >= sizeOf(pool) && ((pool as PoolState).waitingCount ?? 0) > 0);
 
 export function slotsInUse(pool: PostgresPool): number {
   const { totalCount = 0, idleCount = 0 } = pool as PoolState;
@@ -190,12 +191,17 @@ export function fullPoolError(
 
 /** Checks out a client within a time limit, or rejects with a `StoreError`. */
 export function connect(pool: PostgresPool): Promise<PostgresClient> {
-  const { responseMs } = timeoutsOf(pool);
-  const turn = slotsOf(pool).acquire(responseMs, () => noResponse(responseMs));
-  return turn === undefined ? checkOutInTurn(pool) : turn.then(() => checkOutInTurn(pool));
+  const waitMs = connectMsOf(pool);
+  const slot = slotsOf(pool).acquire(waitMs, () => noResponse(waitMs));
+  return slot === undefined ? checkOutWithSlot(pool) : slot.then(() => checkOutWithSlot(pool));
 }
 
-function checkOutInTurn(pool: PostgresPool): Promise<PostgresClient> {
+function connectMsOf(pool: PostgresPool): number {
+  const { connectionTimeoutMillis }: PoolOptions = pool.options ?? {};
+  return connectionTimeoutMillis || timeoutsOf(pool).responseMs;
+}
+
+function checkOutWithSlot(pool: PostgresPool): Promise<PostgresClient> {
   const { idleCount = 0, waitingCount = 0 } = pool as PoolState;
   // If earlier requests will get all idle clients, wait for the tick in which the pool hands them
   // out. Otherwise this request would be queued, and could become a connection attempt without our
@@ -207,7 +213,7 @@ function checkOutInTurn(pool: PostgresPool): Promise<PostgresClient> {
 function checkOut(pool: PostgresPool): Promise<PostgresClient> {
   const options: PoolOptions = pool.options ?? {};
   const configuredMs = options.connectionTimeoutMillis;
-  const waitMs = configuredMs || timeoutsOf(pool).responseMs;
+  const waitMs = connectMsOf(pool);
   const { totalCount = 0, idleCount = 0, waitingCount = 0 } = pool as PoolState;
   const isQueued = idleCount > 0 || totalCount >= sizeOf(pool);
   const startedAt = performance.now();

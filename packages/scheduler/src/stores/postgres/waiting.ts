@@ -51,6 +51,7 @@ export interface Semaphore {
    */
   acquire(waitMs: number, onTimeout: () => unknown): Promise<void> | undefined;
   release(): void;
+  hasWaiting(): boolean;
 }
 
 export function semaphore(slots: number): Semaphore {
@@ -69,6 +70,7 @@ export function semaphore(slots: number): Semaphore {
         return onTimeout();
       });
     },
+    hasWaiting: () => waiting.size > 0,
     release() {
       const [next] = waiting;
       if (next === undefined) free += 1;
@@ -84,8 +86,8 @@ export function semaphore(slots: number): Semaphore {
 export function limiter(slots: number): Limiter {
   const { acquire, release } = semaphore(slots);
   return async (body, waitMs, onTimeout) => {
-    const turn = acquire(waitMs, onTimeout);
-    if (turn !== undefined) await turn;
+    const slot = acquire(waitMs, onTimeout);
+    if (slot !== undefined) await slot;
     try {
       return await body();
     } finally {
