@@ -235,7 +235,7 @@ module.exports = {
           "^packages/[^/]+/(package\\.json$|schema/)",
           // Test support that other workspaces share.
           "^packages/fleet/test/support/(harness|receiver)\\.ts$",
-          "^packages/scheduler/test/support/(history|link|schema-file)\\.ts$",
+          "^packages/scheduler/test/support/(database-copies|history|link|schema-file)\\.ts$",
           // What the benchmark of features shares with the scheduler's own.
           "^packages/scheduler/bench/queue/(peers|report|storage)\\.ts$",
         ],

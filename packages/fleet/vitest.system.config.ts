@@ -9,10 +9,13 @@ export default defineConfig(
       exclude: [
         "test/**/{auth,backup,cost,documented,start,atomic-decisions,whole-input}.test.ts",
         "test/schema-file.test.ts",
+        "test/upgrade/released-data.test.ts",
       ],
       setupFiles: ["../scheduler/test/support/own-database.ts"],
+      isolate: false,
       fileParallelism: true,
-      maxWorkers: 2,
+      // A third file keeps two cores busy while a test waits.
+      maxWorkers: 3,
     },
   }),
 );

@@ -1,27 +1,15 @@
-import pg from "pg";
-import { describe, onTestFinished } from "vitest";
-import type { StoreAt } from "../test/contracts/flow.ts";
+import { describe } from "vitest";
 import { groupLimitsContract } from "../test/contracts/group-limits.ts";
 import { jobOptionsContract } from "../test/contracts/job-options.ts";
 import { limitChangesContract } from "../test/contracts/limit-changes.ts";
 import { sharedQueuesContract } from "../test/contracts/shared-queues.ts";
 import { ungroupedOrderContract } from "../test/contracts/ungrouped-order.ts";
 import { manyHandlersContract, virtualClockContract } from "../test/contracts/virtual-clock.ts";
-import { postgresStore } from "../test/support/internal-stores.ts";
+import { useContractStores } from "./contract-stores.ts";
+import { serverUrl } from "./postgres-fixture.ts";
 
-const connectionString = process.env.MESH_TEST_POSTGRES_URL;
-let serial = 0;
-
-describe.skipIf(connectionString === undefined)("on a virtual clock", () => {
-  const postgres: StoreAt = (now) => {
-    const pool = new pg.Pool({ connectionString });
-    const schema = `clocked_${process.pid}_${++serial}`;
-    onTestFinished(async () => {
-      await pool.query(`drop schema ${schema} cascade`);
-      await pool.end();
-    });
-    return postgresStore(pool, { schema, now });
-  };
+describe.skipIf(!serverUrl)("on a virtual clock", () => {
+  const postgres = useContractStores();
   virtualClockContract("PostgreSQL", postgres);
   manyHandlersContract("PostgreSQL", postgres);
   jobOptionsContract("PostgreSQL", postgres);

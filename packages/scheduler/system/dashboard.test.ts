@@ -11,7 +11,10 @@ import { overviewContract, overviewVolumeContract } from "../test/contracts/over
 import { queueFilterContract } from "../test/contracts/queue-filters.ts";
 import { schedulePageContract } from "../test/contracts/schedule-page.ts";
 import { postgresStore } from "../test/support/internal-stores.ts";
+import { useContractStores } from "./contract-stores.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
+
+const storeAt = useContractStores();
 
 for (const contract of [
   overviewContract,
@@ -28,10 +31,7 @@ for (const contract of [
   outageVolumeContract,
   schedulePageContract,
 ]) {
-  contract("PostgreSQL", (now) => {
-    const { newPool, schema } = postgresFixture();
-    return postgresStore(newPool(), { schema, now });
-  });
+  contract("PostgreSQL", storeAt);
 }
 
 it("a read-only session counts 100 Jobs whose message has arrived without a statement each", async () => {

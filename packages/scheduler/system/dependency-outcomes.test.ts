@@ -1,8 +1,6 @@
 import { dependenciesContract } from "../test/contracts/dependencies.ts";
-import { postgresStore } from "../test/support/internal-stores.ts";
-import { postgresFixture } from "./postgres-fixture.ts";
+import { useContractStores } from "./contract-stores.ts";
 
-dependenciesContract("PostgreSQL", (now) => {
-  const { newPool, schema } = postgresFixture();
-  return postgresStore(newPool(), { schema, now });
-});
+const storeAt = useContractStores();
+
+dependenciesContract("PostgreSQL", storeAt);

@@ -1,16 +1,12 @@
 import { combinationContract } from "../test/contracts/combinations.ts";
 import { defaultsContract } from "../test/contracts/defaults.ts";
 import { fairnessContract, reservationContract } from "../test/contracts/fairness.ts";
-import { flowContract, type StoreAt } from "../test/contracts/flow.ts";
+import { flowContract } from "../test/contracts/flow.ts";
 import { flowLaws } from "../test/contracts/flow-laws.ts";
 import { queueStatesContract } from "../test/contracts/queue-states.ts";
-import { postgresStore } from "../test/support/internal-stores.ts";
-import { postgresFixture } from "./postgres-fixture.ts";
+import { useContractStores } from "./contract-stores.ts";
 
-const postgres: StoreAt = (now) => {
-  const { newPool, schema } = postgresFixture();
-  return postgresStore(newPool(), { schema, now });
-};
+const postgres = useContractStores();
 
 flowContract("PostgreSQL", postgres);
 combinationContract("PostgreSQL", postgres);

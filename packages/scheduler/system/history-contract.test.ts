@@ -1,15 +1,10 @@
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler } from "../src/index.ts";
-import type { StoreAt } from "../test/contracts/flow.ts";
 import { historyContract, manyFailuresContract } from "../test/contracts/history.ts";
-import { postgresStore } from "../test/support/internal-stores.ts";
+import { useContractStores } from "./contract-stores.ts";
 import { meteredPostgres } from "./metered-postgres.ts";
-import { postgresFixture } from "./postgres-fixture.ts";
 
-const storeAt: StoreAt = (now) => {
-  const { newPool, schema } = postgresFixture();
-  return postgresStore(newPool(), { schema, now });
-};
+const storeAt = useContractStores();
 
 historyContract("PostgreSQL", storeAt);
 manyFailuresContract("PostgreSQL", storeAt);

@@ -1,14 +1,13 @@
 import pg from "pg";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { hourly, keysContract, owner, syncContract } from "../test/contracts/keys-and-sync.ts";
-import { postgresStore } from "../test/support/internal-stores.ts";
+import { useContractStores } from "./contract-stores.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
+const storeAt = useContractStores();
+
 for (const contract of [keysContract, syncContract]) {
-  contract("PostgreSQL", (now) => {
-    const { newPool, schema } = postgresFixture();
-    return postgresStore(newPool(), { schema, now });
-  });
+  contract("PostgreSQL", storeAt);
 }
 
 it("10 000 unchanged schedules take few statements, and no row is written or locked", async () => {

@@ -1,4 +1,5 @@
 import pg from "pg";
+import { migrate } from "../src/postgres.ts";
 import { adapterContract } from "../test/contracts/adapters.ts";
 import { assignmentContract } from "../test/contracts/assignments.ts";
 import { attentionContract } from "../test/contracts/attention.ts";
@@ -9,17 +10,15 @@ import { manageContract, manageVolumeContract } from "../test/contracts/manage.t
 import { phaseContract } from "../test/contracts/phases.ts";
 import { prefetchContract } from "../test/contracts/prefetch.ts";
 import { scheduleContract } from "../test/contracts/schedules.ts";
+import { databaseCopier } from "../test/support/database-copies.ts";
 import { postgresStore } from "../test/support/internal-stores.ts";
 
-const url = process.env.MESH_TEST_POSTGRES_URL;
-
-let serial = 0;
+const copyDatabase = databaseCopier((pool) => migrate(pool));
 
 const make = async (): Promise<StoreUnderTest> => {
-  serial += 1;
+  const { url, release } = await copyDatabase();
   const pool = new pg.Pool({ connectionString: url });
-  const schema = `contract_${process.pid}_${serial}`;
-  const store = postgresStore(pool, { schema });
+  const store = postgresStore(pool);
   await store.open();
   return {
     store,
@@ -30,14 +29,14 @@ const make = async (): Promise<StoreUnderTest> => {
         await work(client);
         await client.query(end);
       } finally {
-        // A transaction that a failed test leaves open would keep the schema from being dropped.
+        // A failed test may have left its transaction open.
         client.release(true);
       }
     },
     async end() {
       await store.close();
-      await pool.query(`drop schema ${schema} cascade`);
       await pool.end();
+      release();
     },
   };
 };

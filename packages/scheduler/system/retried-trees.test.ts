@@ -2,12 +2,12 @@ import { expect, it } from "vitest";
 import { createScheduler, type HandlerContext } from "../src/index.ts";
 import { failedTree, retriedTreesContract } from "../test/contracts/retried-trees.ts";
 import { postgresStore } from "../test/support/internal-stores.ts";
+import { useContractStores } from "./contract-stores.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
-retriedTreesContract("PostgreSQL", (now) => {
-  const { newPool, schema } = postgresFixture();
-  return postgresStore(newPool(), { schema, now });
-});
+const storeAt = useContractStores();
+
+retriedTreesContract("PostgreSQL", storeAt);
 
 it.each(["commit", "rollback"])(
   "a child's deletion that ends in %s repeats nothing",

@@ -1,8 +1,6 @@
 import { timingContract } from "../test/contracts/timing.ts";
-import { postgresStore } from "../test/support/internal-stores.ts";
-import { postgresFixture } from "./postgres-fixture.ts";
+import { useContractStores } from "./contract-stores.ts";
 
-timingContract("PostgreSQL", (now) => {
-  const { newPool, schema } = postgresFixture();
-  return postgresStore(newPool(), { schema, now });
-});
+const storeAt = useContractStores();
+
+timingContract("PostgreSQL", storeAt);

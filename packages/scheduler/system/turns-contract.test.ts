@@ -1,8 +1,6 @@
 import { turnsContract } from "../test/contracts/turns.ts";
-import { postgresStore } from "../test/support/internal-stores.ts";
-import { postgresFixture } from "./postgres-fixture.ts";
+import { useContractStores } from "./contract-stores.ts";
 
-turnsContract("PostgreSQL", (now) => {
-  const { newPool, schema } = postgresFixture();
-  return postgresStore(newPool(), { schema, now });
-});
+const storeAt = useContractStores();
+
+turnsContract("PostgreSQL", storeAt);

@@ -1,8 +1,6 @@
 import { waitViewsContract } from "../test/contracts/wait-views.ts";
-import { postgresStore } from "../test/support/internal-stores.ts";
-import { postgresFixture } from "./postgres-fixture.ts";
+import { useContractStores } from "./contract-stores.ts";
 
-waitViewsContract("PostgreSQL", (now) => {
-  const { newPool, schema } = postgresFixture();
-  return postgresStore(newPool(), { schema, now });
-});
+const storeAt = useContractStores();
+
+waitViewsContract("PostgreSQL", storeAt);

@@ -3,13 +3,9 @@ import { journalWritesContract } from "../test/contracts/journal-writes.ts";
 import { resumptionContract } from "../test/contracts/resumption.ts";
 import { waitsContract } from "../test/contracts/waits.ts";
 import { workContracts } from "../test/contracts/work-contracts.ts";
-import { postgresStore } from "../test/support/internal-stores.ts";
-import { postgresFixture } from "./postgres-fixture.ts";
+import { useContractStores } from "./contract-stores.ts";
 
-const storeAt = (now: () => number) => {
-  const { newPool, schema } = postgresFixture();
-  return postgresStore(newPool(), { schema, now });
-};
+const storeAt = useContractStores();
 
 waitsContract("PostgreSQL", storeAt);
 resumptionContract("PostgreSQL", storeAt);

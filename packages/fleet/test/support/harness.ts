@@ -27,7 +27,7 @@ import { createLog, eventLogger } from "../../src/observability/log.ts";
 import { buildApp } from "../../src/server/app.ts";
 import { openFleet } from "../../src/server/open-fleet.ts";
 import type { Receiver } from "../../src/webhooks/receivers.ts";
-import { migratedSqliteStore } from "./migrated-store.ts";
+import { copyMigratedDatabase, migratedSqliteStore } from "./migrated-store.ts";
 
 export { pruner } from "../../src/server/retention.ts";
 export type { FleetSettings };
@@ -80,28 +80,28 @@ export function createVirtualClock(start: number): VirtualClock {
   };
 }
 
-const { MESH_TEST_POSTGRES_URL: postgresUrl } = process.env;
-const schemas = new Map<string, string>();
+const databases = new Map<string, string>();
 
-/** The store of a file. With a PostgreSQL server, a schema there stands in for the file. */
+/** The store of a file. With a PostgreSQL server, a database there stands in for the file. */
 async function openStore(
   file: string,
   now: () => number,
   defer: (cleanup: Cleanup) => void,
 ): Promise<Store> {
-  if (!postgresUrl) return migratedSqliteStore(file, now);
-  const pool = new pg.Pool({ connectionString: postgresUrl, max: 5 });
-  defer(() => pool.end());
-  const known = file === ":memory:" ? undefined : schemas.get(file);
-  const schema = known ?? `fleet_${process.pid}_${nextId().slice(3)}`;
-  if (known === undefined) {
-    schemas.set(file, schema);
-    defer(async () => {
-      schemas.delete(file);
-      await pool.query(`drop schema if exists ${schema} cascade`);
+  if (!process.env.MESH_TEST_POSTGRES_URL) return migratedSqliteStore(file, now);
+  let connectionString = file === ":memory:" ? undefined : databases.get(file);
+  if (connectionString === undefined) {
+    const { url, release } = await copyMigratedDatabase();
+    connectionString = url;
+    databases.set(file, url);
+    defer(() => {
+      databases.delete(file);
+      release();
     });
   }
-  return postgresStore(pool, { schema, now });
+  const pool = new pg.Pool({ connectionString, max: 5 });
+  defer(() => pool.end());
+  return postgresStore(pool, { now });
 }
 
 /** A server without a socket, on a virtual clock. */

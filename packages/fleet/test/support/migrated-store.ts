@@ -2,7 +2,12 @@ import { existsSync, writeFileSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import type { Store } from "@mesh/scheduler";
 import { createControlPlane } from "@mesh/scheduler/control-plane";
+import { postgresStore } from "@mesh/scheduler/postgres";
 import { type SqliteDriver, sqliteStore } from "@mesh/scheduler/sqlite";
+import {
+  type DatabaseCopy,
+  databaseCopier,
+} from "../../../scheduler/test/support/database-copies.ts";
 import { migrate } from "../../src/db/migrations.ts";
 
 let emptyDatabase: Promise<Uint8Array> | undefined;
@@ -43,3 +48,11 @@ function driverWith(onOpen: (database: DatabaseSync) => void): SqliteDriver {
     },
   });
 }
+
+/** The same on PostgreSQL. */
+export const copyMigratedDatabase: () => Promise<DatabaseCopy> = databaseCopier(async (pool) => {
+  const scheduler = createControlPlane({ store: postgresStore(pool) });
+  await scheduler.open();
+  await migrate(scheduler.connection);
+  await scheduler.close();
+});

@@ -1,12 +1,6 @@
 import { exchangeLaws } from "../../test/contracts/exchange-laws.ts";
-import { postgresStore } from "../../test/support/internal-stores.ts";
-import { postgresFixture } from "../postgres-fixture.ts";
+import { useContractStores } from "../contract-stores.ts";
 
-exchangeLaws(
-  "PostgreSQL",
-  (now) => {
-    const { newPool, schema } = postgresFixture();
-    return postgresStore(newPool(), { schema, now });
-  },
-  40,
-);
+const storeAt = useContractStores();
+
+exchangeLaws("PostgreSQL", storeAt, 40);

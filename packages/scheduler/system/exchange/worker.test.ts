@@ -5,17 +5,14 @@ import {
   exchangeWorld,
   sqlExchangeContract,
 } from "../../test/contracts/exchange.ts";
-import type { StoreAt } from "../../test/contracts/flow.ts";
 import { reserveJobs } from "../../test/support/claims.ts";
 import { driverOf, START, WAIT } from "../../test/support/exchange.ts";
 import { postgresStore } from "../../test/support/internal-stores.ts";
 import { gate } from "../../test/support/started.ts";
+import { useContractStores } from "../contract-stores.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 
-const postgres: StoreAt = (now) => {
-  const { newPool, schema } = postgresFixture();
-  return postgresStore(newPool(), { schema, now });
-};
+const postgres = useContractStores();
 
 exchangeContract("PostgreSQL", postgres);
 

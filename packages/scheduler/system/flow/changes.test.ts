@@ -4,15 +4,15 @@ import { flowChangesContract } from "../../test/contracts/flow-changes.ts";
 import { lateDefaultsContract } from "../../test/contracts/late-defaults.ts";
 import { postgresStore } from "../../test/support/internal-stores.ts";
 import { gate } from "../../test/support/started.ts";
+import { useContractStores } from "../contract-stores.ts";
 import { postgresFixture, serverUrl } from "../postgres-fixture.ts";
 import { WAIT } from "./cluster.ts";
 
+const storeAt = useContractStores();
+
 describe.skipIf(!serverUrl)("changed limits", () => {
   for (const contract of [flowChangesContract, lateDefaultsContract]) {
-    contract("PostgreSQL", (now) => {
-      const { newPool, schema } = postgresFixture();
-      return postgresStore(newPool(), { schema, now });
-    });
+    contract("PostgreSQL", storeAt);
   }
 
   it("a new window waits for a claim in progress, and converts its starts only once", async () => {
