@@ -66,6 +66,7 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
     "stores/size",
     "stores/large-inputs",
     "stores/released-store",
+    "stores/sqlite/cancelled-children",
     "stores/sqlite/default-prefetch",
     "stores/sqlite/durability",
     "stores/sqlite/exit",

@@ -11,4 +11,5 @@ const options = testOptions("scheduler", { setupFiles, needsVite: true });
 const bunSqlite = fileURLToPath(new URL("test/support/bun-sqlite.ts", import.meta.url));
 const alias = isBun ? [{ find: "node:sqlite", replacement: bunSqlite }] : [];
 
-export default mergeConfig(options, { resolve: { alias }, test: { isolate } });
+// With one worker, these tests would still run long after those of all other workspaces.
+export default mergeConfig(options, { resolve: { alias }, test: { isolate, maxWorkers: 2 } });
