@@ -1,5 +1,5 @@
 // `npm run release -- --registry URL`: publishes every version that the registry does not have.
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -7,7 +7,7 @@ import { npmCommand } from "../child-process.mjs";
 import { main, run, runNpmAttached } from "./command.ts";
 import { parseRegistry, registryFlags, releaseProblems } from "./preflight.ts";
 import { packAll } from "./tarballs.ts";
-import { repositoryUrl, root } from "./workspaces.ts";
+import { hasChangesets, repositoryUrl } from "./workspaces.ts";
 
 await main(async () => {
   const { values } = parseArgs({
@@ -21,7 +21,7 @@ await main(async () => {
   const problems = releaseProblems({
     repository: repositoryUrl(),
     hasChanges: (await run("git", ["status", "--porcelain"])) !== "",
-    hasChangesets: readdirSync(join(root, ".changeset")).some((name) => name.endsWith(".md")),
+    hasChangesets: hasChangesets(),
   });
   if (problems.length > 0) throw new Error(["nothing was published", ...problems].join("\n  "));
 

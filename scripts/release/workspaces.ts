@@ -60,3 +60,8 @@ export function repositoryUrl(): string | undefined {
   const { repository } = readManifest(root);
   return typeof repository === "string" ? repository : repository?.url;
 }
+
+/** Whether any changeset has yet to become a version. */
+export function hasChangesets(): boolean {
+  return readdirSync(join(root, ".changeset")).some((name) => name.endsWith(".md"));
+}
