@@ -125,6 +125,15 @@ resources:
     expect(ran.err).toContain(text);
   });
 
+  it("refuses a cycle that a new CronJob cannot have, with exit code 2", async () => {
+    const cycle = "everyDays: 14\ntimezone: America/New_York\nstartAt: 2027-03-05T00:00Z\n";
+    const { exitCode, out, err } = await mesh(["-o", "json", ...ask], {
+      stdin: `${stdin("Allow")}${cycle}`,
+    });
+    expect(exitCode).toBe(2);
+    expect(out + err).toMatch(/"code": ?"timing.cycle-start".*2027-03-05T00:00-05:00/s);
+  });
+
   it("reports how far it searched when nothing comes due, or that the schedule is suspended", async () => {
     const file = join(examples, "cronjob-nightly.yaml");
     const short = await mesh(["simulate", file, "--through", "2h"]);

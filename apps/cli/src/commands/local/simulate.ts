@@ -1,5 +1,5 @@
-import type { ScheduleSpec, SimulatedStep } from "@mesh/concurrency";
-import { createSchedule, explainReason, simulate } from "@mesh/concurrency";
+import type { ScheduleSpec, ScheduleState, SimulatedStep } from "@mesh/concurrency";
+import { createSchedule, explainReason, isScheduleSpecError, simulate } from "@mesh/concurrency";
 import { describeTiming, timetable, type ZoneSource } from "@mesh/cron";
 import { type Manifest, scheduleFromContainer, scheduleFromManifest } from "@mesh/declaration";
 import type { Command } from "commander";
@@ -65,13 +65,7 @@ export function addSimulateCommand(program: Command, surroundings: Surroundings)
         );
       }
       const simulated = specs.map((spec) => {
-        const creation = {
-          uid: "simulated",
-          now: from,
-          zones: surroundings.zones,
-          allowEnded: true,
-        };
-        const schedule = createSchedule(spec, creation);
+        const schedule = scheduleFrom(spec, from, surroundings.zones);
         const hasEnded =
           timetable(schedule.spec, { zones: surroundings.zones }).first(from) === undefined;
         if (hasEnded) return { spec, steps: [], hasEnded };
@@ -96,6 +90,17 @@ export function addSimulateCommand(program: Command, surroundings: Surroundings)
           ]),
       );
     });
+}
+
+/** A valid manifest can still have a timing that only an existing schedule may keep. */
+function scheduleFrom(spec: ScheduleSpec, now: number, zones: ZoneSource): ScheduleState {
+  try {
+    return createSchedule(spec, { uid: "simulated", now, zones, allowEnded: true });
+  } catch (error) {
+    const [problem] = isScheduleSpecError(error) ? error.diagnostics : [];
+    if (problem === undefined) throw error;
+    throw badInput(problem.code, `${spec.name}: ${problem.message}`, problem.help);
+  }
 }
 
 function excludedSteps(
