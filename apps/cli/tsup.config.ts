@@ -15,7 +15,7 @@ const dropUnusedDateFns: NonNullable<Options["esbuildPlugins"]>[number] = {
 /** Minified, because loading takes longer than most commands. */
 const minified = (entry: string[]): Options => ({
   ...programBuild(entry),
-  esbuildPlugins: [dropUnusedDateFns],
+  esbuildPlugins: [...(programBuild(entry).esbuildPlugins ?? []), dropUnusedDateFns],
   esbuildOptions(options) {
     // Names stay, so that stack traces are readable.
     options.minifyWhitespace = true;

@@ -43,6 +43,20 @@ export function appBuild(entry: string[]): Options {
 }
 
 /**
+ * Replaces the libraries that dockerode loads for remote engines and for building images with empty
+ * modules, because the agent only runs containers through a local socket. As dependencies, their
+ * install scripts would make `pnpm add` fail.
+ */
+const withoutDockerExtras: NonNullable<Options["esbuildPlugins"]>[number] = {
+  name: "without-docker-extras",
+  setup(build) {
+    const filter = /^(ssh2|split-ca|protobufjs|@grpc\/.*|tar-fs|@balena\/dockerignore)$/;
+    build.onResolve({ filter }, ({ path }) => ({ path, namespace: "unused" }));
+    build.onLoad({ filter: /./, namespace: "unused" }, () => ({ contents: "" }));
+  },
+};
+
+/**
  * A published program. Everything but its `dependencies` is bundled, including all workspaces, so
  * its tarball installs alone and holds one copy of each of our classes.
  */
@@ -52,5 +66,10 @@ export function programBuild(entry: string[]): Options {
     'import { createRequire as createBundleRequire } from "node:module";',
     "const require = createBundleRequire(import.meta.url);",
   ];
-  return { ...appBuild(entry), external: ["@opentelemetry/api"], banner: { js: banner.join(" ") } };
+  return {
+    ...appBuild(entry),
+    external: ["@opentelemetry/api"],
+    banner: { js: banner.join(" ") },
+    esbuildPlugins: [inlineSql, withoutDockerExtras],
+  };
 }
