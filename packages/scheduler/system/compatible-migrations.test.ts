@@ -4,7 +4,7 @@ import {
   type PostgresMigration,
   postgresTarget,
 } from "../src/stores/postgres/migrator/script.ts";
-import { migrate, needsMigration } from "../src/stores/sql/migrate.ts";
+import { migrate, needsMigration } from "../src/stores/sql/base/migrate.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
 /** Three releases, of which the second has a compatible migration. */

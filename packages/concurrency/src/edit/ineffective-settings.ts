@@ -55,7 +55,8 @@ export function cycleStart(
     .map(textOf)
     .find((text) => text.startsWith(date));
   if (midnight === undefined) return undefined;
-  const message = `the cycle starts on ${actual.slice(0, 10)}, the date of startAt in ${timeZone}`;
-  const help = `to start on ${date}, write ${midnight}; to keep ${actual.slice(0, 10)}, write ${actual}`;
+  const actualDate = actual.slice(0, 10);
+  const message = `the cycle starts on ${actualDate}, the date of startAt in ${timeZone}`;
+  const help = `to start on ${date}, write ${midnight}; to keep ${actualDate}, write ${actual}`;
   return problem("timing.cycle-start", "/startAt", message, { help });
 }

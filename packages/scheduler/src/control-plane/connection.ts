@@ -1,7 +1,7 @@
 import type { Columns, Database, Exec } from "../stores/database.ts";
 import type { Topic } from "../stores/notifications.ts";
 import { postgresTarget } from "../stores/postgres/migrator/script.ts";
-import { type MigrationTarget, migrate, needsMigration } from "../stores/sql/migrate.ts";
+import { type MigrationTarget, migrate, needsMigration } from "../stores/sql/base/migrate.ts";
 import { sqliteTarget } from "../stores/sqlite/migration-sql.ts";
 
 /** SQL for the server's own tables, on the scheduler's connections and in its group commits. */

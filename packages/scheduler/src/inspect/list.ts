@@ -48,7 +48,7 @@ export interface JobsPage {
   readonly items: readonly (JobDetails & Pick<JobReports, "progress">)[];
   /** Absent on the last page. */
   readonly cursor?: string;
-  /** Large inputs, or the bound of an HTTP request, ended the page early. Continue with `cursor`. */
+  /** Large inputs or the bound of an HTTP request ended the page early. Continue with `cursor`. */
   readonly isPartial?: true;
 }
 

@@ -113,7 +113,7 @@ export interface Recorder {
 /** The handlers and queues whose stored records a worker may overwrite. */
 export interface OwnedNames {
   readonly owned: readonly string[];
-  /** Handlers of which it may overwrite all but the limits, which another worker's queue has set. */
+  /** Handlers of which it may overwrite all but the limits, which another worker's queue sets. */
   readonly ownedExceptLimits?: readonly string[];
 }
 

@@ -35,7 +35,7 @@ export interface SchedulerOptions<W extends WorkByName = Handlers> {
   /**
    * Fields of inputs, results, steps and progress that `handler` hides from display and search,
    * besides those that are named like credentials. Each is a name such as `pin` or the end of a
-   * path such as `card.number`, in any case. They are stored, so every dashboard of this store hides
+   * path such as `card.number`, in any case. They are stored, so all dashboards of the store hide
    * them from then on. `!token` shows a field that is hidden by default or by another process.
    * Errors and logs are masked too: values of three or more characters, also as JSON or
    * URL-encoded, and whatever follows a listed name, as in `pin=`.

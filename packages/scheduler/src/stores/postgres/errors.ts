@@ -2,9 +2,9 @@ import { isStoreError, StoreError, type StoreErrorCode } from "../../errors/erro
 import type { Exec } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { quoteName } from "../sql/base/builder.ts";
-import { type Index, indexesOf } from "../sql/migrate.ts";
+import { type Index, indexesOf } from "../sql/base/migrate.ts";
 import { schedulerMigrations } from "./migrations/list.ts";
-import { RENAMED } from "./migrations/maintenance-routines.ts";
+import { RENAMED } from "./migrator/maintenance-routines.ts";
 import { OWN_TRANSACTION } from "./migrator/table-lock.ts";
 
 export const IDLE_TIMEOUT = "25P03";

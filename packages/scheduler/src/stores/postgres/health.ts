@@ -5,10 +5,10 @@ import { StoreError } from "../../errors/errors.ts";
 import type { Exec } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { INDEX_ORDER, quoteName } from "../sql/base/builder.ts";
-import type { Index } from "../sql/migrate.ts";
+import type { Index } from "../sql/base/migrate.ts";
 import { expectedIndexes, isKey, missingIndexError, missingIndexWarning } from "./errors.ts";
-import { advanceSequences } from "./migrations/maintenance-routines.ts";
 import { isUnfinished } from "./migrator/deferred.ts";
+import { advanceSequences } from "./migrator/maintenance-routines.ts";
 
 export interface ServerSettings {
   /** Whether `PREPARE TRANSACTION` is enabled. */

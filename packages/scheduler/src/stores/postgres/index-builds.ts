@@ -5,7 +5,7 @@
 
 import type { Exec } from "../database.ts";
 import { quoteName } from "../sql/base/builder.ts";
-import type { Index } from "../sql/migrate.ts";
+import type { Index } from "../sql/base/migrate.ts";
 import { noRowsIfDenied } from "./errors.ts";
 import {
   canFinish,

@@ -2,7 +2,7 @@ import { performance } from "node:perf_hooks";
 import { isCallError, isStoreError, migrationError, StoreError } from "../../errors/errors.ts";
 import type { Exec, Row } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
-import { migrate, needsMigration } from "../sql/migrate.ts";
+import { migrate, needsMigration } from "../sql/base/migrate.ts";
 import { LOCK_TIMEOUT, PERMISSION_DENIED, sqlStateOf } from "./errors.ts";
 import { advance, type BuildDecision, findBlocker } from "./index-builds.ts";
 import { OLDER_WORKER, STOP_OLDER_WORKERS } from "./migrations/014-keys.ts";

@@ -1,4 +1,4 @@
-import type { Migration } from "../sql/migrate.ts";
+import type { Migration } from "../sql/base/migrate.ts";
 import type { CompatibleMigration } from "./migrations/compatible.ts";
 import { query, type SqliteDatabase } from "./statement.ts";
 

@@ -1,6 +1,6 @@
 import { migrationError, StoreError } from "../../errors/errors.ts";
-import type { Migration, MigrationTarget, Script } from "../sql/migrate.ts";
-import { indexesOf, migrateSync } from "../sql/migrate.ts";
+import type { Migration, MigrationTarget, Script } from "../sql/base/migrate.ts";
+import { indexesOf, migrateSync } from "../sql/base/migrate.ts";
 import { hasTable, pendingStatements, triggersOf } from "./compatible-migrations.ts";
 import type { Lock } from "./lock.ts";
 import { createMigrationsTable, sqliteTarget } from "./migration-sql.ts";

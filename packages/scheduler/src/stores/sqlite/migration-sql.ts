@@ -1,4 +1,4 @@
-import type { Migration, MigrationTarget, Script } from "../sql/migrate.ts";
+import type { Migration, MigrationTarget, Script } from "../sql/base/migrate.ts";
 
 /** The migrations of one set of tables. */
 export interface SqliteMigrations {

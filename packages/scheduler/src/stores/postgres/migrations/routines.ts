@@ -18,15 +18,15 @@ import {
   versioned,
 } from "../../sql/postgres-dialect.ts";
 import { MAX_UNREAD } from "../../waits.ts";
-import type { PostgresMigration } from "../migrator/script.ts";
-import { SQL_FILES } from "../routines/sql-files.ts";
-import { TURN_LIST } from "./016-upkeep.ts";
 import {
   namesOwnSchema,
   recount,
   refuseOtherSchema,
   renumberAfterRestart,
-} from "./maintenance-routines.ts";
+} from "../migrator/maintenance-routines.ts";
+import type { PostgresMigration } from "../migrator/script.ts";
+import { SQL_FILES } from "../routines/sql-files.ts";
+import { TURN_LIST } from "./016-upkeep.ts";
 
 export { ROUTINES_VERSION, versioned };
 

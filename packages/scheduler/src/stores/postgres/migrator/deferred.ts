@@ -5,7 +5,7 @@
 // does not declare that work finished.
 
 import { quoteName } from "../../sql/base/builder.ts";
-import { type Index, indexesOf, type Migration } from "../../sql/migrate.ts";
+import { type Index, indexesOf, type Migration } from "../../sql/base/migrate.ts";
 import { lockTables } from "./table-lock.ts";
 
 /** A migration with statements that run after the last step. */

@@ -1,5 +1,5 @@
 import { quoteName } from "../../sql/base/builder.ts";
-import type { MigrationTarget } from "../../sql/migrate.ts";
+import type { MigrationTarget } from "../../sql/base/migrate.ts";
 import {
   type Deferrable,
   finishingBlock,

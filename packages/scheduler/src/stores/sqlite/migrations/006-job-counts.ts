@@ -1,4 +1,4 @@
-import type { Migration } from "../../sql/migrate.ts";
+import type { Migration } from "../../sql/base/migrate.ts";
 
 /** Indexes Jobs for `counts()` and for the filters of `jobs()`. */
 export const jobCounts: Migration = {

@@ -1,4 +1,4 @@
-import type { Migration } from "../../sql/migrate.ts";
+import type { Migration } from "../../sql/base/migrate.ts";
 
 /** Adds results, steps, progress, logs and dependencies. */
 export const jobData: Migration = {

@@ -1,4 +1,4 @@
-import type { Migration } from "../../sql/migrate.ts";
+import type { Migration } from "../../sql/base/migrate.ts";
 import { CREATE_JOB_VIEW } from "./004-job-view.ts";
 
 /**

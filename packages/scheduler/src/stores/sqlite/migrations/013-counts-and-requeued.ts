@@ -1,4 +1,4 @@
-import type { Migration } from "../../sql/migrate.ts";
+import type { Migration } from "../../sql/base/migrate.ts";
 
 /** Pending and running Jobs are counted together, so that a claim need not update the counts. */
 const isUnfinished = (of: string): string => `(${of}.status in ('pending', 'running'))`;

@@ -1,4 +1,4 @@
-import type { Migration } from "../../sql/migrate.ts";
+import type { Migration } from "../../sql/base/migrate.ts";
 
 /** Drops the trigger that only release 2726143 (preview 4) needed. */
 export const DROP_KEEP_CHILD = "drop trigger if exists mesh_keep_child";

@@ -1,4 +1,4 @@
-import type { Migration } from "../../sql/migrate.ts";
+import type { Migration } from "../../sql/base/migrate.ts";
 import { JOB_VIEW } from "./011-turns.ts";
 
 const field = (name: string): string => `json_extract(value, '$.${name}')`;

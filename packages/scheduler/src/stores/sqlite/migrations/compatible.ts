@@ -1,4 +1,4 @@
-import type { Migration } from "../../sql/migrate.ts";
+import type { Migration } from "../../sql/base/migrate.ts";
 
 /**
  * A migration that adds no row to `mesh_steps`, so that its `marker` table is the only record that

@@ -2,9 +2,9 @@
 // because a caller's SQLite transaction must be migrated synchronously and PostgreSQL
 // asynchronously.
 
-import { StoreError } from "../../errors/errors.ts";
-import type { Row } from "../database.ts";
-import { nameWithin } from "./base/builder.ts";
+import { StoreError } from "../../../errors/errors.ts";
+import type { Row } from "../../database.ts";
+import { nameWithin } from "./builder.ts";
 
 /** One schema change. Its number, or step, is its position in a list, starting at 1. */
 export interface Migration {
