@@ -1,4 +1,5 @@
-import { defineConfig } from "vitest/config";
+import { mergeConfig } from "vitest/config";
 import { testOptions } from "../../packages/config/vitest.ts";
 
-export default defineConfig(testOptions("cli"));
+// These tests start last, so one worker would leave a core idle.
+export default mergeConfig(testOptions("cli"), { test: { maxWorkers: 2 } });

@@ -125,18 +125,19 @@ function selection(name: string): NonNullable<ViteUserConfig["test"]> {
 interface Additions {
   /** Run after the shared setup. */
   readonly setupFiles?: readonly string[] | undefined;
-  /** Keeps Vite's module runner in `npm test` too. */
+  /** Keeps Vite's module runner in those two suites too. */
   readonly needsVite?: boolean | undefined;
 }
 
 /**
  * The options of a workspace's unit and property tests; results go to `.results`.
  *
- * In `npm test`, Node.js loads the modules itself. Vite's module runner, which watch mode and
- * mutation tests need, asks the main process for each import and calls a getter for each use.
+ * In `npm test` and `test:slow`, Node.js loads the modules itself. Vite's module runner, which
+ * watch mode and mutation tests need, asks the main process for each import and calls a getter for
+ * each use.
  */
 export function testOptions(name: string, additions: Additions = {}): ViteUserConfig {
-  const isNative = process.env.MESH_SUITE === "quick" && !additions.needsVite;
+  const isNative = /^(quick|slow)$/.test(process.env.MESH_SUITE ?? "") && !additions.needsVite;
   return {
     resolve: { alias: SOURCES },
     test: {
