@@ -70,9 +70,14 @@ it.each([
   );
   await scheduler.enqueue({ work: "a" });
   await scheduler.runDue();
-  expect(executions.slice(1, -1).map(({ statements }) => statements)).toEqual(
-    Array(19).fill(count),
-  );
+  // A write that meets the lock of a background pass is repeated alone, which costs one more.
+  const counts = executions
+    .slice(1, -1)
+    .map(({ statements }) => statements)
+    .toSorted((a, b) => a - b);
+  expect(counts).toHaveLength(19);
+  expect([counts[0], counts[9]]).toEqual([count, count]);
+  expect(counts.at(-1)).toBeLessThanOrEqual(count + 1);
 });
 
 it("a turn with a message sends 4 statements", async () => {
