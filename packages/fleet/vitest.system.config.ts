@@ -1,5 +1,14 @@
 import { defineConfig, mergeConfig } from "vitest/config";
+import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { systemTestOptions } from "../config/vitest.ts";
+
+/** Vitest starts small files last, but a small system test takes the longest. */
+class SystemFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const rank = ({ moduleId }: TestSpecification): number => (/\/system\//.test(moduleId) ? 0 : 1);
+    return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));
+  }
+}
 
 /** The unit tests run here once more, on PostgreSQL; some are about files, or about no database. */
 export default defineConfig(
@@ -12,6 +21,7 @@ export default defineConfig(
         "test/upgrade/released-data.test.ts",
       ],
       setupFiles: ["../scheduler/test/support/own-database.ts"],
+      sequence: { sequencer: SystemFirst },
       isolate: false,
       fileParallelism: true,
       // A third file keeps two cores busy while a test waits.
