@@ -173,6 +173,19 @@ it("removeData still deletes a directory in which nothing is declared", () => {
   expect(steps[0]).toMatchObject({ action: "remove", name: `${ROOT}/db`, removeData: true });
 });
 
+it("a rollback restores a directory that an interrupted plan has deleted with its parent", () => {
+  const [outer, , inner] = DIRECTORIES.map((path) => ({ type: "directory", path })) as object[];
+  const both = declare(outer as object, inner as object);
+  const applied = applyAll(both, applyAll(declare(inner as object)));
+  const { steps } = planApply(declare(), applied, { removeData: true });
+  expect(steps).toMatchObject([{ name: `${ROOT}/db/wal` }, { name: ROOT }]);
+  const interrupted = recordStep(applied, steps[0] as PlanStep, { at: 1 });
+  expect(planApply(both, interrupted).steps.map(({ action }) => action)).toEqual([
+    "keep",
+    "create",
+  ]);
+});
+
 it("a rollback after a failed run-once step does not repeat the earlier one", () => {
   const step = (edition: string) =>
     declare({ type: "container", name: "migrate", image: IMAGE, command: [edition], ...KINDS[1] });

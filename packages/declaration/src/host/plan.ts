@@ -69,11 +69,11 @@ export interface Plan {
 
 /**
  * The steps that a host takes to apply a declaration, in their order. First it removes resources
- * that are no longer declared: containers, then files, then directories, the last applied first.
- * Then come the resources of each module, in their order. A step after a `runOnce` of the same
- * module must wait until that has succeeded. A run-once container runs again only if its content
- * has changed. The data in a removed directory is kept, unless `removeData` is true and nothing in
- * it is still declared or mounted.
+ * that are no longer declared: containers, then files, then directories from the deepest up, and
+ * otherwise the last applied first. Then come the resources of each module, in their order. A step
+ * after a `runOnce` of the same module must wait until that has succeeded. A run-once container
+ * runs again only if its content has changed. The data in a removed directory is kept, unless
+ * `removeData` is true and nothing in it is still declared or mounted.
  */
 export function planApply(
   declaration: HostDeclaration,
@@ -92,7 +92,7 @@ export function planApply(
     .filter((record) => !declared.has(idOf(record)))
     .map((record) => removeStep(record, inUse))
     .reverse()
-    .sort((a, b) => REMOVAL_ORDER[a.type] - REMOVAL_ORDER[b.type]);
+    .sort((a, b) => REMOVAL_ORDER[a.type] - REMOVAL_ORDER[b.type] || depthOf(b) - depthOf(a));
   return { steps: [...removals, ...steps] };
 }
 
@@ -143,6 +143,13 @@ export function emptyAppliedState(): AppliedState {
 const UNKNOWN_HASH = "";
 
 const REMOVAL_ORDER = { container: 0, file: 1, directory: 2 } as const;
+
+/**
+ * Deleting a directory also deletes those in it, so they go first. Otherwise an interrupted plan
+ * would leave them recorded, and a rollback would `keep` what is gone.
+ */
+const depthOf = ({ type, name }: RemoveStep): number =>
+  type === "directory" ? name.split("/").length : 0;
 
 /**
  * Validates the times in an applied state. A `null` in `ranOnceAt` or `installedAt` would count as
