@@ -135,6 +135,8 @@ describe("parsing", () => {
       fc.property(manifests(), fc.nat(), strangeKeys, fc.jsonValue(), (good, where, key, value) => {
         const paths = maps(good);
         const place = paths[where % paths.length] ?? [];
+        // `env` is a real field of a secret.
+        fc.pre(key !== "env" || place.at(-2) !== "secrets");
         const copy = structuredClone(good);
         Object.defineProperty(at(copy, place), key, { value, enumerable: true });
         const parsed = safeParseManifest(copy);
