@@ -59,8 +59,6 @@ export type JobCounts = Readonly<Record<string, Readonly<Record<JobStatus, numbe
 const EXTRA_CANDIDATES = 3_000;
 const MAX_BYTES = 8_000_000;
 const SCAN_SIZE = 750;
-/** A page of the dashboard's API takes at most this many bounded reads, so that a request ends. */
-const MAX_REQUEST_READS = 50;
 /** The most Jobs that one read skips for an offset. */
 const SKIP_SIZE = 1_000;
 
@@ -129,8 +127,8 @@ async function findFrom(
   const selection = hasHolders ? finishedOf(keyed) : keyed;
   let { after } = start;
   let skip = Math.max(0, start.skip - holders.length);
-  const maxReads = runtime.redactor === undefined ? Infinity : MAX_REQUEST_READS;
-  for (let reads = 0; reads < maxReads; reads += 1) {
+  const { maxPageReads = Infinity } = runtime;
+  for (let reads = 0; reads < maxPageReads; reads += 1) {
     // Skipped Jobs are read as a bulk call reads them, so that large ones never fill the heap.
     const isBulk = skip > 0;
     const size = isBulk ? Math.min(skip, SKIP_SIZE) : limit - records.length;

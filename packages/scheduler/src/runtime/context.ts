@@ -50,6 +50,8 @@ export interface Runtime {
   readonly recorder?: Recorder | undefined;
   /** Present for requests to a dashboard that hides fields. */
   readonly redactor?: Redactor | undefined;
+  /** How many bounded reads a page of `jobs` may take; by default, as many as fill it. */
+  readonly maxPageReads?: number | undefined;
   /** Present where OpenTelemetry is installed. */
   readonly telemetry?: Telemetry | undefined;
 }

@@ -58,6 +58,9 @@ export function serviceHandler(
   return pageHandler(apiOf("reader"), authorize, apiOf("writer"));
 }
 
+/** A request for a page of Jobs takes at most this many bounded reads, so that it ends. */
+const MAX_PAGE_READS = 50;
+
 /** A GET route sees only redacted data. A POST route needs the real Job to retry or rerun it. */
 interface RedactedRuntimes {
   readonly fields: readonly string[];
@@ -67,7 +70,7 @@ interface RedactedRuntimes {
 
 function redactedRuntimes(runtime: Runtime, fields: readonly string[]): RedactedRuntimes {
   const redactor = createRedactor(fields, runtime.store);
-  const writer = { ...runtime, redactor };
+  const writer = { ...runtime, redactor, maxPageReads: MAX_PAGE_READS };
   return { fields, writer, reader: { ...writer, store: redactedStore(runtime.store, redactor) } };
 }
 
