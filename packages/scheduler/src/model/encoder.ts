@@ -60,6 +60,8 @@ interface Walk extends EncodeOptions {
 /** Cycles are looked for only below this depth, which ordinary data does not reach. */
 const CYCLE_DEPTH = 32;
 const BYTES = /^(Buffer|(Big)?(Int|Uint|Float)\d+(Clamped)?Array)$/;
+/** Only Bun gives these a `toJSON`. A handler would take its plain result for the instance. */
+const WEB_COLLECTIONS = ["Headers", "URLSearchParams", "FormData"];
 
 /**
  * A copy that JSON keeps, from which `decodeValue` makes an equal value. An instance becomes its
@@ -78,7 +80,7 @@ export function encodeValue(given: unknown, options: EncodeOptions): Encoded | R
 }
 
 function copyOf(given: unknown, walk: Walk): unknown {
-  const value = hasOwnJson(given) ? given.toJSON(`${walk.path.at(-1) ?? ""}`) : given;
+  const value = hasOwnJson(given, walk) ? given.toJSON(`${walk.path.at(-1) ?? ""}`) : given;
   spend(walk, typeof value === "string" || typeof value === "number" ? `${value}`.length : 1);
   switch (typeof value) {
     case "object":
@@ -188,12 +190,12 @@ function enter(value: object, walk: Walk): void {
   refuse(walk, { path: path.slice(0, repeat), message: "contains itself", help });
 }
 
-const hasOwnJson = (value: unknown): value is { toJSON(key: string): unknown } =>
-  typeof value === "object" &&
-  value !== null &&
-  typeof Reflect.get(value, "toJSON") === "function" &&
-  !ArrayBuffer.isView(value) &&
-  tagOf(value) !== "Date";
+function hasOwnJson(value: unknown, walk: Walk): value is { toJSON(key: string): unknown } {
+  if (typeof value !== "object" || value === null) return false;
+  if (typeof Reflect.get(value, "toJSON") !== "function" || ArrayBuffer.isView(value)) return false;
+  const tag = tagOf(value);
+  return tag !== "Date" && !(walk.allowsLosses && WEB_COLLECTIONS.includes(tag));
+}
 
 function mark(walk: Walk, type: string, ...field: Path): void {
   const path = [...walk.path, ...field];

@@ -40,7 +40,7 @@ describe.each<[string, () => object, string]>([
   });
 });
 
-it.each([new ArrayBuffer(8), new Headers(), [1].values()])(
+it.each([new ArrayBuffer(8), new Headers(), new FormData(), [1].values()])(
   "the items of %s are never taken for none",
   async (items) => {
     const { run } = schedulerOf(async ({ step }) => {
