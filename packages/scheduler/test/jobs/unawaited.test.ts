@@ -127,9 +127,8 @@ describe.each(EVERY_TRACKING)("%s", (tracking, schedulerOf) => {
 });
 
 it("a rejection that is no step's is still unhandled", async () => {
-  const printed = await runScript(`
+  const ran = runScript(`
     const { memoryStore } = await import("@mesh/scheduler/testing");
-    process.on("uncaughtException", ({ message }) => console.log(message));
     async function a({ step }) {
       await step("a", () => Promise.reject(new Error("own"))).catch(() => {});
       Promise.reject(new Error("other"));
@@ -138,5 +137,6 @@ it("a rejection that is no step's is still unhandled", async () => {
     const scheduler = createScheduler({ store: memoryStore(Date.now), work: { a } });
     await scheduler.enqueue({ work: "a" });
     await scheduler.runDue();`);
-  expect(printed).toEqual(["other"]);
+  const stderr = expect.stringMatching(/^error: other$/im);
+  await expect(ran).rejects.toMatchObject({ code: 1, stderr });
 });

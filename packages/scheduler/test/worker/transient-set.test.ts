@@ -3,6 +3,7 @@ import { runInNewContext } from "node:vm";
 import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { transientSet } from "../../src/worker/transient-set.ts";
+import { isBun } from "../support/runtime.ts";
 
 it("has the members of a Set, in the same order", async () => {
   const steps = fc.array(fc.tuple(fc.constantFrom("add", "delete"), fc.nat(9)), { minLength: 30 });
@@ -33,7 +34,8 @@ function promotedBytes(run: () => void) {
   return minor.reduce((sum, one) => sum + oldBytes(one.afterGC) - oldBytes(one.beforeGC), 0);
 }
 
-it("lets deleted members be freed while they are young", () => {
+// The test measures V8's heap.
+it.skipIf(isBun)("lets deleted members be freed while they are young", () => {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc");
   const set = transientSet<number[]>();
