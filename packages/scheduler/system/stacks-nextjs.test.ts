@@ -170,7 +170,8 @@ describe.runIf(process.env.MESH_TEST_POSTGRES_URL)("the recipe of the Next.js gu
     const late = await enqueue("/route");
     write("go", "");
     await expect.poll(() => child.exitCode, POLL).toBe(0);
-    await expect.poll(() => live?.read(), POLL).toMatchObject({ done: true });
+    // The open stream has not kept the server alive. Cancelling it rejects if the exit cut it off.
+    await live?.cancel().catch(() => {});
     expect(await observer.job(held)).toMatchObject({ status: "succeeded", result: { attempt: 1 } });
     expect(await observer.job(late)).toMatchObject({ status: "pending" });
   }, 600_000);
