@@ -149,7 +149,8 @@ inChromium("a store with every kind of Job", () => {
       await open(`#/jobs?status=${status}`);
       await page.getByLabel("Select all on this page").check();
       if (refusal) await waitForText(page, refusal);
-      expect(await press(page, button(page, name))).toMatch(/^\d+ Jobs [a-z ]+\.$/);
+      const result = await press(page, button(page, name));
+      expect(result).toMatch(/^\d+ Jobs [a-z ]+\.( Their unfinished children [^.]+\.)?$/);
     }
   });
 

@@ -286,7 +286,9 @@ describe.skipIf(archive === undefined)("a node with cgroup v2 and SELinux", () =
     beforeAll(() => addNode("Add a node without containers", "raw"));
 
     it("stops a process in a new session before the Job has ended", async () => {
-      await outputOf("--detach --name daemon", "setsid -f sleep 601 >&- 2>&-; sleep 602");
+      // The fleet still has the container nodes of the other sections.
+      const options = "--detach --name daemon --on mesh/engine=raw-exec";
+      await outputOf(options, "setsid -f sleep 601 >&- 2>&-; sleep 602");
       await until("pgrep -xf 'sleep 601'", machine);
       await operator.run("mesh cancel daemon; mesh drain raw");
       expect(await machine.run("pgrep -cxf 'sleep 60[12]' || :")).toBe("0\n");
