@@ -54,11 +54,13 @@ export const isExcused = (journal: Journal, first: Attempt, next: Attempt): bool
   delayOf(journal) > 0;
 
 /** The attempts that hold a slot when this one starts, including itself. */
-export function runningAt(journal: Journal, { from: now }: Attempt): readonly Attempt[] {
-  return journal.attempts.filter(({ from, to, abortedAt, abortCode, process }) => {
+export function runningAt(journal: Journal, attempt: Attempt): readonly Attempt[] {
+  const { from: now } = attempt;
+  const started = journal.attempts.slice(0, journal.attempts.indexOf(attempt) + 1);
+  return started.filter(({ from, to, startsAtEnd = Infinity, abortedAt, abortCode, process }) => {
     const graceMs = (journal.releases[process]?.graceSeconds ?? 20) * 1_000;
     const abandonedAt = abortedAt + (abortCode === "leaseLost" ? 0 : graceMs);
-    const isHeld = from === now || (from < now && now < Math.min(to, abandonedAt));
+    const isHeld = from === now ? started.length <= startsAtEnd : now < Math.min(to, abandonedAt);
     // A step forward ends leases early, and an outage ends that of a handler that was aborted.
     const kinds: Fault["kind"][] = abortedAt < now ? ["stepClock", "outage"] : ["stepClock"];
     return isHeld && !hasFault(journal, from - LEASE_MS, now, kinds);

@@ -138,6 +138,7 @@ async function attempt(context: HandlerContext<Input>, host: Host): Promise<unkn
     throw error;
   } finally {
     entry.to = Math.min(entry.to, now());
+    entry.startsAtEnd = journal.attempts.length;
   }
 }
 

@@ -29,6 +29,8 @@ export interface Attempt extends Span {
   readonly tag: string;
   readonly scheduledAt: number | undefined;
   outcome?: "returned" | "threw" | "snoozed" | "crashed";
+  /** How many attempts had started when it ended. This orders the attempts of one instant. */
+  startsAtEnd?: number;
   /** How its input told it to end, once it had got past its waits. */
   end?: Behaviour["end"];
   /** The `RateLimitError` that it threw. Its outcome is then "snoozed". */

@@ -289,7 +289,12 @@ function* concurrency(journal: Journal, judged: Tally): Iterable<string> {
     const ofQueue = running.filter((one) => shareQueue(journal, one.work, work, "always"));
     const here = running.filter((one) => one.process === process);
     const group = groupOf(journal, attempt);
-    const inGroup = ofQueue.filter((one) => groupOf(journal, one) === group);
+    // The journal does not know the group of a schedule's run, or of its children.
+    const inGroup = ofQueue.filter(
+      (one) =>
+        [attempt, one].every(({ tag }) => originOf(journal, tag)) &&
+        groupOf(journal, one) === group,
+    );
     const perGroupOf = (one: FlowLimits) => (group ? one.concurrency?.perGroup : undefined);
     const usage = {
       slots: [here, journal.releases[process]?.concurrency ?? 10],

@@ -16,6 +16,8 @@ export interface Period {
   readonly certainAt: number;
   readonly spec: CronJobInput;
   readonly isSuspended: boolean;
+  /** `suspend` has suspended it, which a spec that omits `suspended` does not undo. */
+  readonly isSuspendedByCall: boolean;
   /** A `sync` has removed it, and another may restore it. */
   readonly isRemoved: boolean;
   readonly owner: string | undefined;
@@ -84,13 +86,14 @@ function isEditOf(view: ScheduleView, call: Call): boolean {
   return method === "sync" || isSameSchedule(named, view);
 }
 
-type State = Pick<Period, "spec" | "isSuspended" | "isRemoved" | "owner">;
+type State = Omit<Period, "call" | "earliestAt" | "certainAt">;
 
 function changeOf(view: ScheduleView, call: Call, last?: State): State | "new" | undefined {
   const [first, options] = call.args as [unknown, Options];
   const declare = (spec: CronJobInput, owner: string | undefined): State => ({
     spec,
-    isSuspended: spec.suspended ?? last?.isSuspended ?? false,
+    isSuspended: spec.suspended ?? last?.isSuspendedByCall ?? false,
+    isSuspendedByCall: spec.suspended !== false && (last?.isSuspendedByCall ?? false),
     isRemoved: false,
     owner,
   });
@@ -104,7 +107,9 @@ function changeOf(view: ScheduleView, call: Call, last?: State): State | "new" |
     }
     case "remove":
       return undefined;
-    default:
-      return last && { ...last, isSuspended: call.method === "suspend" };
+    default: {
+      const isSuspended = call.method === "suspend";
+      return last && { ...last, isSuspended, isSuspendedByCall: isSuspended };
+    }
   }
 }
