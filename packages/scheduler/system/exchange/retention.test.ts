@@ -60,11 +60,12 @@ async function backlog(count: number) {
       const pools = Array.from({ length: replicas }, pool);
       const stores = pools.map((own) => postgresStore(own, { schema, now: store.now }));
       await Promise.all(stores.map((own) => own.open()));
+      // The migration reads the table `steps`, and the server can report that late.
       const totals = async () => {
         const { rows } = await admin.query(`select
           sum(pg_stat_get_tuples_returned(oid))::int as read,
           sum(pg_stat_get_blocks_fetched(oid))::int as blocks
-          from pg_class where relnamespace = '${schema}'::regnamespace`);
+          from pg_class where relnamespace = '${schema}'::regnamespace and relname <> 'steps'`);
         return rows[0] as { read: number; blocks: number };
       };
       let statements = 0;
