@@ -75,7 +75,9 @@ onEngine("a node is cut off from its server", () => {
     await running(name);
     await world.client.suspendCronJob("default", "minutely");
     await cutUntilLost("scheduled");
-    expect((await successOf(name)).attempts).toBe(1);
+    await successOf(name);
+    const { tasks } = await jobOf(name);
+    expect(tasks, JSON.stringify(tasks)).toHaveLength(1);
     expect(await linesOf("scheduled")).toEqual([expect.stringMatching(/:00Z$/), "done"]);
   });
 
