@@ -60,7 +60,8 @@ export function runningAt(journal: Journal, attempt: Attempt): readonly Attempt[
   return started.filter(({ from, to, startsAtEnd = Infinity, abortedAt, abortCode, process }) => {
     const graceMs = (journal.releases[process]?.graceSeconds ?? 20) * 1_000;
     const abandonedAt = abortedAt + (abortCode === "leaseLost" ? 0 : graceMs);
-    const isHeld = from === now ? started.length <= startsAtEnd : now < Math.min(to, abandonedAt);
+    const isHeld =
+      now < Math.min(to, abandonedAt) || (from === now && started.length <= startsAtEnd);
     // A step forward ends leases early, and an outage ends that of a handler that was aborted.
     const kinds: Fault["kind"][] = abortedAt < now ? ["stepClock", "outage"] : ["stepClock"];
     return isHeld && !hasFault(journal, from - LEASE_MS, now, kinds);
