@@ -32,6 +32,10 @@ describe.each(["with", "without"])("%s statistics", (statistics) => {
           await pool.query(`alter table ${schema}.${table} set (autovacuum_enabled = off)`);
           if (statistics === "with") await pool.query(`analyze ${schema}.${table}`);
         }
+        // An autovacuum worker that began during the seeding reports its own reads when it ends.
+        const vacuums = `select count(*) as value from pg_stat_activity
+          where backend_type = 'autovacuum worker' and datname = current_database()`;
+        await expect.poll(() => numberOf(vacuums), { timeout: 60_000 }).toBe(0);
         await admin.query(`create table ${schema}.marker ()`);
         const before = await pagesSoFar();
         await call();
