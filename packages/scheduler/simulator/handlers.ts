@@ -25,6 +25,9 @@ import {
 
 const STEP_MS = 50;
 
+/** The entry of each running handler, by its context. */
+const entries = new WeakMap<object, Attempt>();
+
 export interface Host {
   readonly process: Pick<Process, "library" | "after">;
   readonly id: number;
@@ -36,6 +39,16 @@ export interface Host {
 /** The handlers of a release, and the options that a test scheduler takes too. */
 export function serviceOf({ work, queues, middleware, zones, keepDays }: Release, host: Host) {
   const handler = (context: HandlerContext<Input>): Promise<unknown> => attempt(context, host);
+  /** A dropped handler runs no `finally` block, so only middleware sees its end. */
+  const noteDrop: Middleware = (context, next) =>
+    next().catch((error: Error & { readonly code?: string }) => {
+      const entry = entries.get(context);
+      if (entry && entry.startsAtEnd === undefined) {
+        entry.outcome = error.code === "snoozed" ? "snoozed" : "threw";
+        noteEnd(entry, host);
+      }
+      throw error;
+    });
   /** The first call for each failure throws. */
   const report = ({ namespace, id, idempotencyKey: key }: FailedJob): void => {
     const { hookCalls } = host.journal;
@@ -54,14 +67,14 @@ export function serviceOf({ work, queues, middleware, zones, keepDays }: Release
     );
     if (failed !== undefined) failed.willRetry = willRetry;
   };
-  const entries = Object.entries(work).map(
+  const definitions = Object.entries(work).map(
     ([name, { input, middleware, onSucceeded, onError, onFailed, ...limits }]) => [
       name,
       {
         ...limits,
         handler,
         input: input && anyInput,
-        middleware: middleware && [wrapErrors],
+        middleware: middleware ? [wrapErrors, noteDrop] : [noteDrop],
         onSucceeded: onSucceeded && noteSuccess,
         onError: onError && noteError,
         onFailed: onFailed && report,
@@ -69,7 +82,7 @@ export function serviceOf({ work, queues, middleware, zones, keepDays }: Release
     ],
   );
   return {
-    work: Object.fromEntries(entries),
+    work: Object.fromEntries(definitions),
     middleware: middleware && [wrapErrors],
     zones: zones && engineZones(),
     queues,
@@ -116,6 +129,7 @@ async function attempt(context: HandlerContext<Input>, host: Host): Promise<unkn
     call: input.call,
   };
   journal.attempts.push(entry);
+  entries.set(context, entry);
   const onAbort = (): void => {
     if (entry.outcome !== undefined) return;
     entry.abortedAt = now();
@@ -131,15 +145,19 @@ async function attempt(context: HandlerContext<Input>, host: Host): Promise<unkn
     entry.outcome = behaviour.end === "snooze" ? "snoozed" : "returned";
     return result;
   } catch (error) {
+    if (entry.startsAtEnd !== undefined) throw error;
     if (isRefusal(error)) entry.refusal = { seconds: error.seconds, scope: error.scope };
-    const isSnoozed = behaviour.end === "snoozeInStep" || entry.isDelayed || entry.refusal;
-    entry.outcome = isSnoozed ? "snoozed" : "threw";
-    if (behaviour.end === "throw" && !entry.isDelayed) entry.isLastAttempt = context.isLastAttempt;
+    entry.outcome = entry.refusal ? "snoozed" : "threw";
+    if (behaviour.end === "throw") entry.isLastAttempt = context.isLastAttempt;
     throw error;
   } finally {
-    entry.to = Math.min(entry.to, now());
-    entry.startsAtEnd = journal.attempts.length;
+    noteEnd(entry, host);
   }
+}
+
+function noteEnd(entry: Attempt, { journal, now }: Host): void {
+  entry.to = Math.min(entry.to, now());
+  entry.startsAtEnd ??= journal.attempts.length;
 }
 
 async function awaitAll(
@@ -165,10 +183,7 @@ async function awaitAll(
     const outcomes = await children(`parts-${i}`, jobs, { onFailure: wait.onFailure });
     found[i] = outcomes.map(({ id, status, error }) => ({ id, status, error: error?.message }));
   });
-  await Promise.all(all).catch((error: Error) => {
-    entry.isDelayed = /snoozed/.test(error.message);
-    throw error;
-  });
+  await Promise.all(all);
   entry.isWaiting = false;
 }
 
@@ -186,13 +201,8 @@ async function behave(
   };
   const charge = async (): Promise<unknown> => {
     // Beside a delayed step, the rest of the handler would outlast its attempt.
-    if (behaviour.stepOption === "delaySeconds" && behaviour.step === "before") {
-      const delay = context.step("delay", () => undefined, { delaySeconds: SNOOZE_SECONDS });
-      await delay.catch((error: Error) => {
-        entry.isDelayed = /snoozed/.test(error.message);
-        throw error;
-      });
-    }
+    if (behaviour.stepOption === "delaySeconds" && behaviour.step === "before")
+      await context.step("delay", () => undefined, { delaySeconds: SNOOZE_SECONDS });
     if (behaviour.stepOption === "key") {
       const count = (): void => {
         entry.keyedRuns = (entry.keyedRuns ?? 0) + 1;

@@ -43,8 +43,6 @@ export interface Attempt extends Span {
   willRetry?: boolean;
   /** When the function of its step began and returned, if it ran. */
   step?: Span;
-  /** A wait or a step with a delay has snoozed it. */
-  isDelayed?: boolean;
   /** How often it ran the function of its step with a key. */
   keyedRuns?: number;
   /** As in the input of a child. */

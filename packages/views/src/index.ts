@@ -55,6 +55,7 @@ export type {
   Pause,
   QueueJobPage,
   Refusals,
+  RetryDoubt,
   RunRow,
   ScheduleRow,
   StepRow,

@@ -250,6 +250,8 @@ export interface RetryGroup extends Pick<FailureGroup, "error" | "example" | "co
 export interface BulkStep {
   /** The Jobs that this step changed, or with `dryRun` found. */
   readonly count: number;
+  /** The Jobs that a step of `queue/retry` skipped, and would retry with `force`. */
+  readonly needsForce?: number | undefined;
   /** With `dryRun`: the first 10 of those Jobs. A later step may omit them. */
   readonly examples?: readonly { readonly namespace: string; readonly id: string }[] | undefined;
   readonly cursor?: string | undefined;

@@ -284,9 +284,20 @@ export interface JobPage extends JobRow {
 /** `GET jobs/ID/refusals`: why an action on a finished Job would be refused, and what to do. */
 export interface Refusals {
   readonly retry?: string | undefined;
+  /** Set if a retry with `force` gets past the Job's failure, and a plain one does not. */
+  readonly force?: RetryDoubt | undefined;
   readonly rerun?: string | undefined;
   readonly delete?: string | undefined;
 }
+
+/** What only the operator can decide about the retry of a failed Job. */
+export type RetryDoubt =
+  /** The step `later` succeeded after the failure of `failed`, and may have undone earlier steps. */
+  | { readonly kind: "stepAfterFailure"; readonly failed: string; readonly later: string }
+  /** A call of `children` got other Jobs than at first, but as many. */
+  | { readonly kind: "changedChildren" }
+  /** The handler read the error with this sequence number, which 0.5.0 did not store. */
+  | { readonly kind: "missingError"; readonly order: number };
 
 /** `GET queue/jobs/ID` */
 export interface QueueJobPage extends JobPage {

@@ -10,6 +10,7 @@ import { countOf } from "../format/words.ts";
 import {
   type Action,
   type Control,
+  type Field,
   interruption,
   listNames,
   type UncountedAction,
@@ -100,10 +101,18 @@ function effectOf(verb: Verb, { statuses, hasQueue, isFilter }: Scope): string {
   }
 }
 
+const FORCE: Field = {
+  name: "force",
+  type: "checkbox",
+  label: "Also continue Jobs in which a later step may have undone earlier ones",
+};
+
 interface Step {
   readonly changed: number;
   readonly skipped: number;
   readonly refusal?: string | undefined;
+  /** How many Jobs were skipped that a forced retry would change. */
+  readonly needsForce?: number | undefined;
   readonly isLast: boolean;
 }
 
@@ -114,7 +123,11 @@ export function changeMatching(verb: Verb, filter: JobFilter): UncountedAction {
   const scope = describeFilter(filter);
   const isDanger = isDestructive(verb);
   const noun = `${statusWordOf(filter)} Job`;
-  async function* steps(options: { dryRun?: true; asOf?: string | undefined }) {
+  async function* steps(options: {
+    dryRun?: true;
+    asOf?: string | undefined;
+    force?: string | undefined;
+  }) {
     let { asOf } = options;
     let cursor: string | undefined;
     do {
@@ -122,8 +135,8 @@ export function changeMatching(verb: Verb, filter: JobFilter): UncountedAction {
       const step = await postStep<BulkStep>(withQuery(`queue/${verb}`, query));
       asOf ??= step.asOf;
       cursor = step.cursor;
-      const { count: changed, examples = [] } = step;
-      yield { changed, skipped: 0, isLast: cursor === undefined, asOf, examples };
+      const { count: changed, examples = [], needsForce } = step;
+      yield { changed, skipped: 0, needsForce, isLast: cursor === undefined, asOf, examples };
     } while (cursor !== undefined);
   }
   const count = async ({ signal, onProgress }: Control): Promise<Action> => {
@@ -146,7 +159,9 @@ export function changeMatching(verb: Verb, filter: JobFilter): UncountedAction {
       scope: names.length === 0 ? scope : [...scope, ["Jobs", listNames(names, total)]],
       total,
       isDanger,
-      run: (_, control) => runSteps({ verb, total, hasQueue: true }, steps({ asOf }), control),
+      fields: verb === "retry" && total > 0 ? [FORCE] : undefined,
+      run: ({ force }, control) =>
+        runSteps({ verb, total, hasQueue: true }, steps({ asOf, force }), control),
     };
   };
   return { name: label(`${noun}s`), will: `Counting ${noun}s…`, scope, isDanger, count };
@@ -189,6 +204,7 @@ async function runSteps(
   const { past } = VERBS[verb];
   let changed = 0;
   let skipped = 0;
+  let needsForce = 0;
   let refusal: string | undefined;
   const partial = (): string => `${formatCount(changed)} of ${countOf(total, "Job")} ${past}`;
   const others = (): string =>
@@ -197,6 +213,7 @@ async function runSteps(
     for await (const step of steps) {
       changed += step.changed;
       skipped += step.skipped;
+      needsForce += step.needsForce ?? 0;
       refusal ??= step.refusal;
       onProgress(changed + skipped);
       if (signal.aborted && !step.isLast) return `Stopped: ${partial()}.${others()}`;
@@ -207,6 +224,8 @@ async function runSteps(
     reloadAll();
   }
   if (changed >= total) return `${countOf(changed, "Job")} ${past}.${others()}`;
+  if (needsForce > 0)
+    refusal = `in ${formatCount(needsForce)}, a later step may have undone earlier ones`;
   const why = refusal === undefined ? "" : ` (${refusal})`;
   const rest = formatCount(total - changed);
   return `${partial()}.${others()} Skipped ${rest} that had changed or could not be ${past}${why}.`;

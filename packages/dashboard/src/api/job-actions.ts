@@ -1,4 +1,4 @@
-import { inNamespace, type JobLink, type JobRow, type RunRow } from "@mesh/views";
+import { inNamespace, type JobLink, type JobRow, type RetryDoubt, type RunRow } from "@mesh/views";
 import { occurrenceText } from "../format/times.ts";
 import { countOfDependents } from "../format/words.ts";
 import type { Action, Outcome } from "./actions.ts";
@@ -40,14 +40,42 @@ export const retry = (job: JobLink): Action => ({
   name: "Retry",
   will: `Queues ${jobLabel(job)} again with a fresh retry budget, unless its unique key is in use.`,
   isSure: true,
-  async run() {
-    const { retried } = await post<{ retried: boolean }>(jobPath(job, "retry"));
-    return aboutJob(
-      job,
-      retried ? "is queued again." : "is no longer failed, so it was not retried.",
-    );
-  },
+  run: () => postRetry(job, {}),
 });
+
+/** The retry with `force`, which is always confirmed. */
+export const retryAnyway = (job: JobLink, doubt: RetryDoubt): Action => ({
+  name: `Retry ${jobLabel(job)} anyway`,
+  will: effectOfForce(doubt),
+  isDanger: true,
+  run: () => postRetry(job, { force: true }),
+});
+
+function effectOfForce(doubt: RetryDoubt): string {
+  switch (doubt.kind) {
+    case "stepAfterFailure":
+      return (
+        `Continues at the step "${doubt.failed}", and takes the steps before it as done. ` +
+        `If "${doubt.later}" has undone one of them, choose Run again instead.`
+      );
+    case "changedChildren":
+      return "Gives each Job in the new list the outcome of the child that had its position.";
+    case "missingError":
+      return "Runs the step whose error was not stored again.";
+  }
+}
+
+async function postRetry(job: JobLink, options: { readonly force?: true }): Promise<Outcome> {
+  const path = withQuery(`jobs/${segmentOf(job.id)}/retry`, {
+    namespace: job.namespace,
+    ...options,
+  });
+  const { retried } = await post<{ retried: boolean }>(path);
+  return aboutJob(
+    job,
+    retried ? "is queued again." : "is no longer failed, so it was not retried.",
+  );
+}
 
 export const cancel = (job: JobLink, hasQueue: boolean): Action => ({
   name: `Cancel ${jobLabel(job)}`,

@@ -1,7 +1,9 @@
-import type { JobLink, Refusals } from "@mesh/views";
+import type { JobLink, Refusals, RetryDoubt } from "@mesh/views";
 import type { ComponentChildren } from "preact";
 import { useData } from "../api/data.ts";
+import { retryAnyway, runAgain } from "../api/job-actions.ts";
 import { jobPath } from "../api/links.ts";
+import { ActionButton } from "./kit.tsx";
 
 // What replaces the button of an action that the server would refuse.
 
@@ -12,25 +14,50 @@ export function RefusalNotes(props: {
   readonly subject: string;
   readonly refusals: Refusals | undefined;
 }) {
-  const { subject, refusals = {} } = props;
-  const verbs = Object.keys(PAST) as (keyof Refusals)[];
+  const { subject, refusals: { force, ...given } = {} } = props;
+  const refusals = { ...given, retry: force ? describeDoubt(force) : given.retry };
+  const verbs = Object.keys(PAST) as (keyof typeof PAST)[];
   return [...new Set(verbs.flatMap((verb) => refusals[verb] ?? []))].map((reason) => {
     const refused = verbs.filter((verb) => refusals[verb] === reason).map((verb) => PAST[verb]);
     return (
       <p key={reason} class="refusal quiet">
-        {subject} cannot be {refused.join(" or ")}, because {reason}.
+        {subject} cannot {force && reason === refusals.retry && "simply "}be {refused.join(" or ")},
+        because {reason}.
       </p>
     );
   });
 }
 
-/** Shows its Retry button, or else why the Job cannot be retried. */
+function describeDoubt(doubt: RetryDoubt): string {
+  switch (doubt.kind) {
+    case "stepAfterFailure": {
+      const what = `the step "${doubt.later}" succeeded after "${doubt.failed}" had failed`;
+      return `${what}, and may have undone earlier steps; retry it anyway, or run it again`;
+    }
+    case "changedChildren":
+      return "its list of children has changed; restore that list first, or retry it anyway";
+    case "missingError":
+      return "its handler needs an error that was not stored; retry it anyway, or run it again";
+  }
+}
+
+/** Shows its Retry button, or else why the Job cannot be retried, and the ways on. */
 export function IfRetriable(props: {
   readonly job: JobLink;
   readonly children: ComponentChildren;
 }) {
   const { value, error } = useData<Refusals>(jobPath(props.job, "refusals"));
   if ((value ?? error) === undefined) return null;
-  const retry = value?.retry;
-  return retry ? <RefusalNotes subject="It" refusals={{ retry }} /> : props.children;
+  const { retry, force, rerun } = value ?? {};
+  if ((retry ?? force) === undefined) return props.children;
+  const { namespace, id: jobId } = props.job;
+  return (
+    <>
+      {force && <ActionButton action={retryAnyway(props.job, force)}>Retry anyway</ActionButton>}
+      {force && !rerun && (
+        <ActionButton action={runAgain({ namespace, jobId }, true)}>Run again</ActionButton>
+      )}
+      <RefusalNotes subject="It" refusals={{ retry, force }} />
+    </>
+  );
 }

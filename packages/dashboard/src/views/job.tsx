@@ -11,7 +11,15 @@ import type { ComponentChildren } from "preact";
 import { useRef } from "preact/hooks";
 import { verbsOfJob } from "../api/bulk-actions.ts";
 import { useData } from "../api/data.ts";
-import { cancel, deleteJob, jobLabel, promote, retry, runAgain } from "../api/job-actions.ts";
+import {
+  cancel,
+  deleteJob,
+  jobLabel,
+  promote,
+  retry,
+  retryAnyway,
+  runAgain,
+} from "../api/job-actions.ts";
 import { jobPath, to } from "../api/links.ts";
 import {
   ActionButton,
@@ -118,6 +126,9 @@ function Header({ job, about }: Props) {
               Run again
             </ActionButton>
           )
+        )}
+        {job.refusals?.force && (
+          <ActionButton action={retryAnyway(job, job.refusals.force)}>Retry anyway</ActionButton>
         )}
         {verbs.includes("retry") && <ActionButton kind="main" action={retry(job)} />}
         {verbs.includes("promote") && <ActionButton kind="main" action={promote(job)} />}

@@ -68,7 +68,7 @@ const OPTIONS = {
   },
   whyJob: { namespace },
   job: { namespace, work },
-  retry: { namespace, discardMessage: keyName },
+  retry: { namespace, discardMessage: keyName, force: flag },
   promote: { namespace },
   reschedule: { namespace, startAt: anyValue, delaySeconds: duration, priority },
   delete: { namespace, transaction: anyValue },

@@ -18,13 +18,14 @@ import {
   cancelMatching,
   deleteMatching,
   promoteMatching,
+  type RetryCounts,
   retryMatching,
 } from "../manage/bulk.ts";
 import { type Canceller, createCanceller } from "../manage/canceller.ts";
 import { writeWithin } from "../manage/in-transaction.ts";
 import { promotionIn, withoutStepWaits } from "../manage/promote.ts";
 import { reschedule } from "../manage/reschedule.ts";
-import { discardMessage, retryJobs } from "../manage/retry.ts";
+import { discardMessage, type Forcing, retryJobs } from "../manage/retry.ts";
 import { checkDeletable, deletion, rewriteJobs } from "../manage/rewrite.ts";
 import type { ProgressOf } from "../model/contract.ts";
 import type {
@@ -194,7 +195,7 @@ export function jobCalls<W extends WorkByName>(
 }
 
 /** The options of `retry`. */
-export interface RetryOptions extends InNamespace {
+export interface RetryOptions extends InNamespace, Forcing {
   /** First discards the oldest unread message with this name, such as one that a schema refuses. */
   readonly discardMessage?: string | undefined;
 }
@@ -209,11 +210,11 @@ export interface ManageCalls {
    * Reopens a failed Job with a fresh retry budget and deadline; its id and `idempotencyKey` stay.
    * Returns false for any other status. Rejects with the code `conflict` if its unique key is in
    * use, a later Job of its debounce key is retained, its attempt is still stopping or its schedule
-   * was removed.
+   * was removed. Without `force`, it also rejects if another step succeeded after the failure.
    */
   retry(jobId: string, options?: RetryOptions): Promise<boolean>;
   /** Retries each matching failed Job once, in batches, and skips those that `retry` refuses. */
-  retryMany(filter: FilterOf<BulkFilter>): Promise<{ readonly count: number }>;
+  retryMany(filter: FilterOf<BulkFilter> & Forcing): Promise<RetryCounts>;
   /** Cancels the matching pending and running Jobs, in batches. */
   cancelMany(filter: FilterOf<BulkFilter>): Promise<{ readonly count: number }>;
 }
@@ -284,18 +285,18 @@ export function manageCalls(
       checkFilter("counts", options);
       return countJobs((await ready()).store, options.namespace);
     },
-    async retry(id, options) {
+    async retry(id, options = {}) {
       const [runtime, records] = await load(jobKey("retry", id, options));
-      const name = options?.discardMessage;
-      if (name !== undefined) await discardMessage(runtime, records[0] as JobRecord, name);
-      const { count, refusals } = await retryJobs(runtime, records);
+      const name = options.discardMessage;
+      if (name !== undefined) await discardMessage(runtime, records[0] as JobRecord, name, options);
+      const { count, refusals } = await retryJobs(runtime, records, options);
       if (refusals.length > 0)
         throw rangeError("conflict", `${id} cannot be retried: ${refusals[0]}`);
       return count > 0;
     },
-    async retryMany(filter: BulkFilter, extra?: unknown) {
+    async retryMany(filter: BulkFilter & Forcing, extra?: unknown) {
       checkFilter("retryMany", filter, extra);
-      return { count: await retryMatching(await ready(), filter) };
+      return retryMatching(await ready(), filter);
     },
     async cancelMany(filter: BulkFilter, extra?: unknown) {
       checkFilter("cancelMany", filter, extra);

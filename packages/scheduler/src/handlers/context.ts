@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { isPlainMap, mapOf } from "@mesh/input";
 import { currentTask, isLastAttempt } from "@mesh/jobs";
+import { isStoreError } from "../errors/errors.ts";
 import type {
   CompleteOptions,
   JobContext,
@@ -17,13 +18,19 @@ import { EARLIER_IDS, type HandlerCalls, type Repeatable } from "../runtime/cont
 import { rethrowUnstorable } from "../stores/encoding-errors.ts";
 import { duration, durationMs } from "../validation/durations.ts";
 import { anyValue, check, nameUpTo } from "../validation/input.ts";
-import { endHandler, failureOf } from "./ending.ts";
+import { dropHandler } from "./ending.ts";
 import { encodeResult, parseNow } from "./execution/contracts.ts";
 import { leaseLost, SNOOZE } from "./execution/errors.ts";
-import { type Execution, type Reporter, type Steps, signalOf } from "./execution/execution.ts";
+import {
+  type Execution,
+  isInterruption,
+  type Reporter,
+  type Steps,
+  signalOf,
+} from "./execution/execution.ts";
 import { duringFailover } from "./execution/outage.ts";
 import { createReporter } from "./execution/progress.ts";
-import { createSteps } from "./steps/steps.ts";
+import { createSteps, ignoreIfUnhandled } from "./steps/steps.ts";
 
 const EXECUTION = Symbol("execution");
 type WithExecution = { readonly [EXECUTION]: Execution };
@@ -71,13 +78,20 @@ function functionsOf(execution: Execution): Functions {
 /** Creates the steps and the reporter on first use, so that other handlers do not pay for them. */
 function stepsOf(execution: Execution): Steps {
   execution.reporter ??= createReporter(execution, attemptNumber(execution.record));
-  execution.steps ??= createSteps(execution, () => endHandler(execution, failureOf(SNOOZE)));
+  execution.steps ??= createSteps(execution, (reason) => dropHandler(execution, reason));
   return execution.steps;
 }
 
 function reporterOf(execution: Execution): Reporter {
   stepsOf(execution);
   return execution.reporter as Reporter;
+}
+
+/** A call in a transaction cannot stay pending, because the transaction would keep its locks. */
+function refuseInTransaction(call: string): Promise<never> {
+  const error = new Error(`${call} has no effect, because the handler's run has ended: roll back`);
+  ignoreIfUnhandled(error);
+  return Promise.reject(error);
 }
 
 /**
@@ -91,7 +105,7 @@ function enqueueFrom<Result>(
   options: EnqueueOptions = {},
 ): Promise<Result> {
   const { runtime, record, steps } = execution;
-  if (steps?.isSuspended()) return steps.refuse();
+  if (steps?.isHalted()) return options?.transaction ? refuseInTransaction(call) : steps.hold();
   const namespace = options?.namespace ?? record.namespace;
   const own = isPlainMap(options) ? { ...options, namespace } : options;
   const send = (given: EnqueueOptions) =>
@@ -99,7 +113,12 @@ function enqueueFrom<Result>(
   // Do not retry inside the handler's transaction, because an outage ends that transaction too.
   if (!isPlainMap(own) || own.transaction !== undefined) return send(own);
   const repeatable: EnqueueOptions & Repeatable = { ...own, [EARLIER_IDS]: [] };
-  return duringFailover(execution, () => send(repeatable));
+  return duringFailover(execution, () => send(repeatable)).catch((error: unknown) => {
+    // A shutdown or a lost lease has cut the retries short.
+    if (isStoreError(error) && isInterruption(execution.abortReason))
+      return stepsOf(execution).hold();
+    throw error;
+  });
 }
 
 export const attemptNumber = (record: JobRecord): number =>
@@ -167,7 +186,7 @@ const snoozeShape = /* @__PURE__ */ mapOf(
 function snooze(execution: Execution, options: Parameters<Functions["snooze"]>[0]): Snoozed {
   const steps = stepsOf(execution);
   check(options, snoozeShape, "snooze received invalid options");
-  if (steps.isSuspended()) return SNOOZE as Snoozed;
+  if (steps.isHalted()) return SNOOZE as Snoozed;
   const { store } = execution.runtime;
   const delayMs = durationMs(options.seconds);
   execution.snooze = {
@@ -182,7 +201,7 @@ function snooze(execution: Execution, options: Parameters<Functions["snooze"]>[0
 
 async function complete(execution: Execution, options: CompleteOptions): Promise<never> {
   const steps = stepsOf(execution);
-  if (steps.isSuspended()) return steps.refuse();
+  if (steps.isHalted() || steps.isSuspended()) return refuseInTransaction("complete");
   const checked = isPlainMap(options)
     ? { ...options, result: parseNow(execution, "result", options.result) }
     : options;

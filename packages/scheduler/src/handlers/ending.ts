@@ -9,7 +9,7 @@ import { SNOOZE } from "./execution/errors.ts";
 import { type Execution, type Steps, snoozeOf } from "./execution/execution.ts";
 import { type RateLimit, rateLimitOf } from "./execution/rate-limit.ts";
 import { retryAfterMsOf } from "./execution/retry-after.ts";
-import { NOT_WATCHED, nextIteration } from "./steps/steps.ts";
+import { NOT_WATCHED } from "./steps/steps.ts";
 
 export const NOT_COMMITTED =
   "the handler called complete, but that call failed or its transaction was not committed";
@@ -18,8 +18,10 @@ export const NOT_COMMITTED =
  * Ends the handler, once. A stale store clock is refreshed first, because a backoff, a snooze and a
  * TTL count from this moment.
  */
-export function endHandler(execution: Execution, ending: AttemptEnding): void {
+export function endHandler(execution: Execution, given: AttemptEnding): void {
   if (execution.handlerStatus !== "running") return;
+  // Middleware may have swallowed or wrapped the reason of a drop.
+  const ending = execution.dropReason ? failureOf(execution.dropReason) : given;
   execution.handlerStatus = "closing";
   const { clock } = execution.runtime.store;
   const limit = rateLimitOf(ending.error);
@@ -27,9 +29,15 @@ export function endHandler(execution: Execution, ending: AttemptEnding): void {
     void endRefused(execution, ending, limit).then((final) => report(execution, final));
   } else if (clock.isStale()) {
     void Promise.allSettled([clock.refresh()]).then(() => closeAndReport(execution, ending));
-  } else if (execution.steps?.isSuspended()) {
-    void nextIteration().then(() => closeAndReport(execution, ending));
   } else closeAndReport(execution, ending);
+}
+
+/** Gives up on the handler, once. Its execution ends as soon as its middleware has. */
+export function dropHandler(execution: Execution, reason: unknown): void {
+  if (execution.dropReason !== undefined) return;
+  if (!execution.dropListeners) endHandler(execution, failureOf(reason));
+  execution.dropReason = reason;
+  for (const reject of execution.dropListeners ?? []) reject(reason);
 }
 
 export function failureOf(error: unknown): AttemptEnding {
@@ -89,13 +97,13 @@ async function close(
   if (execution.snooze?.status === "stale") {
     execution.snooze.until = execution.runtime.store.now() + execution.snooze.delayMs;
   }
-  // A middleware or the handler may have wrapped the error that a snoozed step threw.
-  const hasFailed = ending.status !== "stopped" && ending.error !== SNOOZE && !steps.hasSnoozed();
-  const { unmet = [], lateError } = await steps.close(hasFailed ? ending : undefined);
+  // The error of a step that outlasts a suspension is stored, and thrown again after it.
+  const hasFailed = ending.status !== "stopped" && ending.error !== SNOOZE && !steps.isSuspended();
+  const { unmet = [], lateError, notes } = await steps.close(hasFailed ? ending : undefined);
   await execution.reporter?.close();
   const completion = await execution.completing;
-  if (lateError) return { ...failureOf(lateError), completion };
-  if (hasFailed) return { ...ending, completion };
+  if (lateError) return { ...failureOf(lateError), notes, completion };
+  if (hasFailed) return { ...ending, notes, completion };
   const own = snoozeOf(execution);
   const all = own === undefined ? unmet : [own, ...unmet];
   const until = earliest(all.map((one) => one.until));
@@ -107,7 +115,7 @@ async function close(
   const keepsPlace = snooze.reason === NOT_WATCHED;
   // A snooze has the status `failed`, so that it can never be taken for a late success.
   if (until !== undefined)
-    return { status: "failed", snoozeUntil: until, snooze, keepsPlace, completion };
+    return { status: "failed", snoozeUntil: until, snooze, keepsPlace, notes, completion };
   // If `complete` was committed, this failure is ignored. If it was rolled back, the handler's
   // return must not complete the Job.
   return execution.completing ? { status: "failed", message: NOT_COMMITTED, completion } : ending;

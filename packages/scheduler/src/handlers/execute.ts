@@ -8,9 +8,10 @@ import { readJob } from "../model/job-state.ts";
 import { helpFor, isObservable } from "../model/lost-values.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { parseValue } from "../validation/schema.ts";
-import { attemptNumber, contextOf, enterHandler } from "./context.ts";
+import { attemptNumber, contextOf, enterHandler, executionOf } from "./context.ts";
 import { endHandler, failureOf } from "./ending.ts";
 import { encodeResult, parseResult } from "./execution/contracts.ts";
+import { asMiddleware, untilDropped } from "./execution/drop.ts";
 import { SNOOZE } from "./execution/errors.ts";
 import type { Execution } from "./execution/execution.ts";
 import { watcherOf } from "./steps/steps.ts";
@@ -91,11 +92,14 @@ export function composeHandler(given: AnyHandler, shared: readonly Middleware[])
   };
   const runFrom = async (index: number, context: JobContext): Promise<unknown> => {
     const wrap = chain[index];
-    if (wrap === undefined) return parseAndEnter(context);
+    if (wrap === undefined) {
+      const run = (): Promise<unknown> => parseAndEnter(context);
+      return index === 0 ? run() : untilDropped(executionOf(context), run);
+    }
     let inner: Promise<unknown> | undefined;
     let result: unknown;
     let isSettled = false;
-    const own = await wrap(context, () => {
+    const next = (): Promise<unknown> => {
       if (inner !== undefined) throw new PermanentError("a middleware called next() twice");
       inner = runFrom(index + 1, context);
       const settle = (value?: unknown): void => {
@@ -104,7 +108,8 @@ export function composeHandler(given: AnyHandler, shared: readonly Middleware[])
       };
       inner.then(settle, () => settle());
       return inner;
-    });
+    };
+    const own = await asMiddleware(() => wrap(context, next));
     // If a middleware does not await or return `next()`, still wait for the handler and use its
     // result.
     if (!isSettled) await inner;

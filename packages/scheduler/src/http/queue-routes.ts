@@ -22,6 +22,7 @@ import {
 } from "../inspect/list-page.ts";
 import { type BulkFilter, type BulkVerb, bulkStep } from "../manage/bulk.ts";
 import { readRefusals } from "../manage/refusals.ts";
+import type { Forcing } from "../manage/retry.ts";
 import type { JobHandlers } from "../model/handler-context.ts";
 import { RANGES } from "../model/tally.ts";
 import { readSeries } from "../monitor/activity.ts";
@@ -146,7 +147,9 @@ export function queueRoutes(
 ): readonly Route[] {
   return [
     ...MONITOR_ROUTES,
-    post(/^queue\/retry$/, BULK, ({ ready }, _, query) => stepOf(ready, "retry", query)),
+    post(/^queue\/retry$/, [...BULK, "force"], ({ ready }, _, query) =>
+      stepOf(ready, "retry", query),
+    ),
     post(/^queue\/cancel$/, BULK, ({ ready }, _, query) =>
       stepOf(ready, "cancel", query).finally(onCancelled),
     ),
@@ -182,8 +185,8 @@ export function queueRoutes(
     get(/^jobs\/([^/]+)\/why$/, NAMESPACE, async (_, id, query) => ({
       why: (await calls.whyJob(id, query)) ?? null,
     })),
-    post(/^jobs\/([^/]+)\/retry$/, NAMESPACE, async (_, id, query) => ({
-      retried: await calls.retry(id, query),
+    post(/^jobs\/([^/]+)\/retry$/, [...NAMESPACE, "force"], async (_, id, query) => ({
+      retried: await calls.retry(id, { ...query, force: flagOf(query, "force") }),
     })),
     post(/^jobs\/([^/]+)\/promote$/, NAMESPACE, async (_, id, query) => ({
       promoted: await calls.promote(id, query),
@@ -216,7 +219,7 @@ export function queueRoutes(
 async function stepOf(ready: ApiParts["ready"], verb: BulkVerb, query: Query): Promise<unknown> {
   const { status: _, ...fields } = DASHBOARD_FIELDS;
   const status = FILTER_FIELDS[`${verb}Many`].status as Check;
-  const shape = mapOf({ status }, { ...fields, dryRun: anyValue, asOf: anyValue });
+  const shape = mapOf({ status }, { ...fields, dryRun: anyValue, force: anyValue, asOf: anyValue });
   check(filterOf(query), shape, "this filter is not valid");
   const runtime = await ready();
   const now = runtime.store.now();
@@ -224,8 +227,9 @@ async function stepOf(ready: ApiParts["ready"], verb: BulkVerb, query: Query): P
   return bulkStep(runtime, verb, { ...bulkFilterOf(query), asOf });
 }
 
-const bulkFilterOf = (query: Query): BulkFilter => ({
+const bulkFilterOf = (query: Query): BulkFilter & Forcing => ({
   ...filterOf(query),
+  ...(query.force !== undefined && { force: flagOf(query, "force") }),
   dryRun: flagOf(query, "dryRun"),
 });
 

@@ -144,7 +144,7 @@ export const LIST_FIELDS: Readonly<Record<string, Check>> = {
 export const FILTER_FIELDS: Readonly<Record<FilterCall, Readonly<Record<string, Check>>>> = {
   jobs: { ...LIST_FIELDS, order: oneOf(["newest", "oldest"]), offset, includeProgress: flag },
   counts: { namespace: namespaceName },
-  retryMany: { ...FILTER, status: oneOf(["failed"]), dryRun: flag },
+  retryMany: { ...FILTER, status: oneOf(["failed"]), dryRun: flag, force: flag },
   cancelMany: { ...FILTER, status: oneOf(["pending", "running"]), isDue: flag, dryRun: flag },
   promoteMany: { ...FILTER, status: oneOf(["pending"]), isDue: flag, dryRun: flag },
   deleteMany: { ...FILTER, status: oneOf(["succeeded", "failed", "cancelled"]), dryRun: flag },
@@ -183,7 +183,7 @@ function refuseUnsetFields(call: FilterCall, filter: JobsFilter): void {
     const fix = "pass a search term, or omit the field";
     throw typeError("invalidArgument", `${call}'s search is blank: ${fix}`);
   }
-  const fields = Object.keys(filter).filter((field) => field !== "dryRun");
+  const fields = Object.keys(filter).filter((field) => field !== "dryRun" && field !== "force");
   const unset = fields.filter((field) => Reflect.get(filter, field) === undefined);
   if (unset.length === 0) return;
   const what = `${call}'s ${unset.join(" and ")} ${unset.length === 1 ? "is" : "are"} undefined`;

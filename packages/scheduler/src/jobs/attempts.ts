@@ -1,5 +1,5 @@
 import { archiveTasks, type Task } from "@mesh/jobs";
-import { readJob, refusalsOf, type WorkState } from "../model/job-state.ts";
+import { notesOf, readJob, type WorkState } from "../model/job-state.ts";
 import { isLeased } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 import { historyText, KEPT_MESSAGES } from "../model/writes.ts";
@@ -33,7 +33,7 @@ export async function archiveAttempts(store: InternalStore, write: JobWrite): Pr
   const value = JSON.stringify({ tasks });
   const entry = { kind: "attempts", name, value, at: store.now() } as const;
   if (!(await store.jobData.writeStep(before, entry))) return write;
-  return { ...write, next: { ...next, history: historyText(state, refusalsOf(next)) } };
+  return { ...write, next: { ...next, history: historyText(state, notesOf(next)) } };
 }
 
 /** All attempts of a Job, the oldest first. */

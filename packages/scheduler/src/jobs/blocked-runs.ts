@@ -4,7 +4,7 @@ import { policyBesideRequestedRun, scheduleOfRun } from "@mesh/concurrency/inter
 import type { Instant } from "@mesh/input";
 import { transitionJob } from "@mesh/jobs";
 import { deadlineStartAt } from "@mesh/jobs/internal";
-import { factsOf, readJob, startTimesOf, storedState } from "../model/job-state.ts";
+import { factsOf, notesOf, readJob, startTimesOf, storedState } from "../model/job-state.ts";
 import { asBlocked, isActive, isBlocked, isRequestedRun, queuedFrom } from "../model/phase.ts";
 import {
   BLOCKED_RUNS,
@@ -169,7 +169,7 @@ export function unblock(before: JobRecord, now: Instant): JobWrite {
   const state = { ...fresh, job: { ...fresh.job, ...start } };
   const { wake } = transitionJob(state, { type: "timeReached", at: now });
   const version = before.version + 1;
-  const history = historyText(state);
+  const history = historyText(state, notesOf(before));
   return {
     before,
     next: {

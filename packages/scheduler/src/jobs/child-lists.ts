@@ -34,17 +34,16 @@ const sorted = (_: string, value: unknown): unknown =>
     ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
     : value;
 
-/**
- * For each item of the `current` fingerprints, its index in the `first` ones. Undefined if the two
- * lists do not have the same items.
- */
-export function firstIndexesOf(current: string, first: string): readonly number[] | undefined {
+/** For each Job of a list, its index in the list of the first execution, if it was there. */
+export type ListMatch = readonly (number | undefined)[];
+
+/** Matches equal fingerprints. Undefined if the two lists have different lengths. */
+export function firstIndexesOf(current: string, first: string): ListMatch | undefined {
   if (current.length !== first.length) return undefined;
   const indexes = Array.from({ length: first.length / PRINT_LENGTH }, (_, index) => index);
   if (current === first) return indexes;
   const printAt = (all: string, index: number): string =>
     all.slice(index * PRINT_LENGTH, (index + 1) * PRINT_LENGTH);
   const unmatched = Map.groupBy(indexes.toReversed(), (index) => printAt(first, index));
-  const found = indexes.flatMap((index) => unmatched.get(printAt(current, index))?.pop() ?? []);
-  return found.length === indexes.length ? found : undefined;
+  return indexes.map((index) => unmatched.get(printAt(current, index))?.pop());
 }

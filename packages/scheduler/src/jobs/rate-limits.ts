@@ -100,7 +100,7 @@ export function refusedEnding(
     snoozeUntil: keepsPlace ? now : now + pauseMs + extraDelayMs(refusals, pauseMs),
     snooze: { reason: `${reasonOf(record)}${times}` },
     keepsPlace,
-    refusals,
+    notes: { refusals },
   };
 }
 

@@ -6,10 +6,11 @@ import {
   type TaskEnding,
   type TransitionEvent,
 } from "@mesh/jobs";
-import { awaitsAttempt, type Refusals, withoutCancellation } from "@mesh/jobs/internal";
+import { awaitsAttempt, withoutCancellation } from "@mesh/jobs/internal";
 import { jobEvents, withError } from "../model/events.ts";
+import type { JobNotes } from "../model/job-notes.ts";
 import { factsOf, isChild, readJob, taskAt, type WorkState } from "../model/job-state.ts";
-import { isBlocked, isFinished, isLeased, isReserved } from "../model/phase.ts";
+import { isBlocked, isFinished, isLeased, isQueued, isReserved } from "../model/phase.ts";
 import { sleep } from "../model/real-timers.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 import { byKeyText, keyText } from "../model/records.ts";
@@ -20,7 +21,7 @@ import {
   advanceByAll,
   type Retention,
   scheduleWokenBy,
-  withRefusals,
+  withNotes,
   withResult,
 } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -40,8 +41,7 @@ export interface PendingEvent {
   readonly error?: unknown;
   /** If the Job is due again at once, it goes back to its place in the queue. */
   readonly keepsPlace?: boolean | undefined;
-  /** The Job's consecutive `RateLimitError`s, including the one that causes this event. */
-  readonly refusals?: Refusals | undefined;
+  readonly notes?: JobNotes | undefined;
   /** The handler's encoded result, which is stored if the event makes the Job succeed. */
   readonly result?: string | undefined;
   /**
@@ -186,11 +186,17 @@ function advance(items: readonly Item[], retention: Retention): Advanced {
   );
   const keepsPlace = items.find(({ pending }) => pending.keepsPlace)?.pending.event;
   const placed = keepsPlace ? keepingPlace(write, keepsPlace.at) : write;
-  const refused = withRefusals(
-    placed,
-    items.find(({ pending }) => pending.refusals)?.pending.refusals,
-  );
-  return { items, transitions, write: withResult(refused, returned?.pending.result) };
+  const noted = withNotes(placed, write?.next && notesFor(items, write.next));
+  return { items, transitions, write: withResult(noted, returned?.pending.result) };
+}
+
+/** The notes of the events that apply to the Job as it is after them. */
+function notesFor(items: readonly Item[], next: JobRecord): JobNotes | undefined {
+  const { record, event } = (items[0] as Item).pending;
+  if (next.status === "cancelled" && isChild(record) && isReserved(record, event.at))
+    return { reservedUntil: record.reservedUntil };
+  const notes = items.find(({ pending }) => pending.notes)?.pending.notes;
+  return (notes?.doubt ? next.status === "failed" : isQueued(next)) ? notes : undefined;
 }
 
 /** Whether the write leaves a schedule's run waiting for a retry. */
@@ -356,8 +362,7 @@ export type AttemptEnding = TaskEnding & {
   readonly snooze?: Pick<SnoozeEvent, "isCounted" | "reason" | "waits"> | undefined;
   /** If the Job is due again at once, it goes back to its place in the queue. */
   readonly keepsPlace?: boolean | undefined;
-  /** Set after a `RateLimitError`: the Job's consecutive rate limit errors, including this one. */
-  readonly refusals?: Refusals | undefined;
+  readonly notes?: JobNotes | undefined;
   /**
    * The write that the handler made with `complete`. If it was committed, the other fields are
    * ignored.
@@ -388,7 +393,7 @@ export function endOf(
   { snoozeUntil: until, snooze, ...given }: AttemptEnding,
   at: Instant,
 ): PendingEvent {
-  const { error, result, keepsPlace, refusals, completion, ...ending } = given;
+  const { error, result, keepsPlace, notes, completion, ...ending } = given;
   const { record } = execution;
   const isDone = until === undefined && isWorkDone(execution, ending);
   const state = isDone ? stateForSuccess(record) : readJob(record);
@@ -397,5 +402,5 @@ export function endOf(
     until === undefined
       ? { type: "taskReported", taskId, at, ...ending }
       : { type: "taskSnoozed", taskId, at, until, ...snooze };
-  return { record, state, event, error, result, keepsPlace, refusals, completion, isDone };
+  return { record, state, event, error, result, keepsPlace, notes, completion, isDone };
 }

@@ -17,7 +17,7 @@ import { isCutBySize, type JobPosition, type JobScan, type JobTrait } from "../s
 import type { InternalStore } from "../stores/store.ts";
 import { BATCH, type Change, changePages, newestTime } from "./pages.ts";
 import { promotionIn, withoutStepWaits } from "./promote.ts";
-import { planRetries, reloadJobs, retryJobs } from "./retry.ts";
+import { type Forcing, planRetries, reloadJobs, retryJobs } from "./retry.ts";
 import {
   deletion,
   MAX_ROUNDS,
@@ -33,10 +33,19 @@ export interface BulkFilter extends JobsFilter {
   readonly dryRun?: boolean | undefined;
 }
 
+/** The result of `retryMany`. */
+export interface RetryCounts {
+  readonly count: number;
+  /** How many Jobs were skipped that `force` would retry. Absent if there are none. */
+  readonly needsForce?: number;
+}
+
 /** How many of its Jobs the dry run of a step names. */
 const EXAMPLES = 10;
 
-interface ChangeOptions extends BulkFilter {
+interface ChangeOptions extends BulkFilter, Forcing {
+  /** Receives the number of Jobs in a batch that only a forced retry would reopen. */
+  readonly onNeedsForce?: (count: number) => void;
   /** In a dry run, receives the Jobs that would change. */
   readonly onFound?: (records: readonly JobRecord[]) => void;
 }
@@ -44,9 +53,15 @@ interface ChangeOptions extends BulkFilter {
 /** A finished Job that a deletion has left, because an ancestor needs it. */
 type SparedJob = Pick<JobRecord, "namespace" | "id" | "version">;
 
-export async function retryMatching(runtime: Runtime, given: BulkFilter): Promise<number> {
+export async function retryMatching(
+  runtime: Runtime,
+  given: BulkFilter & Forcing,
+): Promise<RetryCounts> {
   const filter = await resolveFilter(runtime, { ...given, status: "failed" } as const);
-  return changeMatching(runtime, filter, "retry", retrying(runtime, filter));
+  let needsForce = 0;
+  const retry = retrying(runtime, { ...filter, onNeedsForce: (more) => (needsForce += more) });
+  const count = await changeMatching(runtime, filter, "retry", retry);
+  return needsForce > 0 ? { count, needsForce } : { count };
 }
 
 export async function promoteMatching(runtime: Runtime, given: BulkFilter): Promise<number> {
@@ -107,7 +122,7 @@ const orderOf = (verb: BulkVerb): JobScan["order"] => (verb === "cancel" ? "desc
 
 /** A change can skip only a Job that has one of these traits, or that cannot be read. */
 const EXCEPTIONS: Readonly<Record<BulkVerb, readonly JobTrait[]>> = {
-  retry: ["claimed", "keyed", "run", "child"],
+  retry: ["claimed", "doubted", "keyed", "run", "child"],
   cancel: [],
   promote: ["claimed", "unqueued", "snoozed"],
   // The deletion of a failed parent frees its children.
@@ -129,7 +144,8 @@ export async function bulkStep(
   runtime: Runtime,
   verb: BulkVerb,
   given: DashboardFilter &
-    BulkFilter & { readonly asOf: Instant; readonly cursor?: string | undefined },
+    BulkFilter &
+    Forcing & { readonly asOf: Instant; readonly cursor?: string | undefined },
 ): Promise<BulkStep> {
   const query = await resolveFilter(runtime, { ...given, searchesRow: true });
   const { status, dryRun, cursor } = query;
@@ -139,8 +155,11 @@ export async function bulkStep(
     const first = records.slice(0, EXAMPLES - examples.length);
     examples.push(...first.map(({ namespace, id }) => ({ namespace, id })));
   };
+  let needsForce = 0;
+  const onNeedsForce = (more: number): number => (needsForce += more);
   const step = (count: number, next: JobPosition | undefined): BulkStep => ({
     count,
+    needsForce: needsForce || undefined,
     examples: dryRun ? examples : undefined,
     cursor: next && formatCursor(next),
     asOf: new Date(query.asOf).toISOString(),
@@ -164,7 +183,7 @@ export async function bulkStep(
     onFound(records);
     return step(records.length, next);
   }
-  return step(await CHANGES[verb](runtime, { ...query, onFound })(records), next);
+  return step(await CHANGES[verb](runtime, { ...query, onFound, onNeedsForce })(records), next);
 }
 
 async function changeMatching(
@@ -224,12 +243,15 @@ async function countChanges(
   return count;
 }
 
-function retrying(runtime: Runtime, { dryRun }: BulkFilter): Change {
+function retrying(runtime: Runtime, options: ChangeOptions): Change {
   const plannedKeys = new Map<string, string>();
-  return async (records) =>
-    dryRun
-      ? (await planRetries(runtime, records, plannedKeys)).retries.length
-      : (await retryJobs(runtime, records)).count;
+  return async (records) => {
+    const done = options.dryRun
+      ? await planRetries(runtime, records, options, plannedKeys)
+      : await retryJobs(runtime, records, options);
+    options.onNeedsForce?.(done.needsForce);
+    return "count" in done ? done.count : done.retries.length;
+  };
 }
 
 function cancelling(runtime: Runtime, filter: BulkFilter): Change {

@@ -1,4 +1,5 @@
 import type { Refusals } from "@mesh/views";
+import { notesOf } from "../model/job-state.ts";
 import { isClaimed, isFinished, leaseExpiredAt } from "../model/phase.ts";
 import type { JobKey, JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -13,8 +14,10 @@ export async function readRefusals(runtime: Runtime, key: JobKey): Promise<Refus
   const [record] = await runtime.store.loadJobs([key]);
   if (record === undefined || record.status === "pending" || record.status === "running") return {};
   const spared = await sparedChildren(runtime.store, isFinished(record) ? [record] : []);
+  const { refusals, needsForce } = await planRetries(runtime, [record], {});
   return {
-    retry: (await planRetries(runtime, [record], new Map())).refusals[0],
+    retry: refusals[0],
+    force: refusals.length === needsForce ? notesOf(record).doubt : undefined,
     rerun: await rerunRefusal(runtime, record),
     delete: isClaimed(record) ? whyStillClaimed(runtime, record) : spared.get(record),
   };

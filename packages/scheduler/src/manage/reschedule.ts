@@ -3,7 +3,7 @@ import { deadlineOf } from "@mesh/jobs";
 import { awaitsFirstStart, rescheduleJob } from "@mesh/jobs/internal";
 import { rangeError, typeError, unknownJob } from "../errors/errors.ts";
 import { loadUnreserved } from "../jobs/transitions.ts";
-import { factsOf, flowOf, readJob, refusalsOf } from "../model/job-state.ts";
+import { factsOf, flowOf, notesOf, readJob } from "../model/job-state.ts";
 import { isBlocked, isQueued, queuedFrom } from "../model/phase.ts";
 import type { JobKey, JobRecord } from "../model/records.ts";
 import type { EnqueuedSpec } from "../model/spec.ts";
@@ -72,7 +72,7 @@ function withStart(job: JobRecord, startAt: Instant, now: Instant): JobRecord {
     ...job,
     spec: specWith(job, { activeDeadlineSeconds: state.job.spec.activeDeadlineSeconds }),
     facts: awaitsFirstStart(state) ? JSON.stringify({ ...facts, startAt }) : job.facts,
-    history: job.history && historyText(state, refusalsOf(job)),
+    history: job.history && historyText(state, notesOf(job)),
   };
   if (isBlocked(job)) return next;
   const deadlineAt = deadlineOf(state.job);

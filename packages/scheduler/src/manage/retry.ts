@@ -7,13 +7,20 @@ import { keyHolders } from "../jobs/insert.ts";
 import { followNotices } from "../jobs/notices.ts";
 import { isSameJob, loadUnreserved } from "../jobs/transitions.ts";
 import { reopenedEvent } from "../model/events.ts";
-import { factsOf, parentOf, requestedDeadlineOf, uniqueKeyOf } from "../model/job-state.ts";
+import { forcedAfter, whyRefused } from "../model/job-notes.ts";
+import {
+  factsOf,
+  notesOf,
+  parentOf,
+  requestedDeadlineOf,
+  uniqueKeyOf,
+} from "../model/job-state.ts";
 import { asBlocked, isActive } from "../model/phase.ts";
 import type { JobKey, JobRecord, JobWrite, ScheduleRecord } from "../model/records.ts";
 import { byKeyText, keyText } from "../model/records.ts";
 import { stateOf } from "../model/schedule.ts";
 import { storedName } from "../model/stored-names.ts";
-import { retryWrite } from "../model/writes.ts";
+import { retryWrite, withNotes } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
 import type { Edge } from "../stores/job-data.ts";
@@ -32,6 +39,17 @@ interface RetryPlan {
   readonly retries: readonly Retry[];
   /** Why each of the other failed Jobs cannot be reopened, and what to do. */
   readonly refusals: readonly string[];
+  /** How many of those `force` would reopen. */
+  readonly needsForce: number;
+}
+
+export interface Forcing {
+  /**
+   * Decides what Mesh cannot know. A Job in which a step succeeded after the failure continues at
+   * the failed step, and a changed list of `children` is paired by position. It also applies to the
+   * children that the retry reopens.
+   */
+  readonly force?: boolean | undefined;
 }
 
 /** After a version conflict, a Job that still has the same failure is tried this often. */
@@ -43,17 +61,19 @@ const MAX_NOTICE_PASSES = 40;
 export async function retryJobs(
   runtime: Runtime,
   records: readonly JobRecord[],
-): Promise<{ readonly count: number; readonly refusals: readonly string[] }> {
+  options: Forcing,
+): Promise<Omit<RetryPlan, "retries"> & { readonly count: number }> {
   // A Job that has just failed may have children that are still to be cancelled.
   for (let pass = 0; pass < MAX_NOTICE_PASSES; pass += 1) {
     if (!(await followNotices(runtime)).hasChanged) break;
   }
   const refusals: string[] = [];
-  let count = 0;
+  let [count, needsForce] = [0, 0];
   let left = records;
   for (let round = 0; round < MAX_ROUNDS && left.length > 0; round += 1) {
-    const plan = await planRetries(runtime, left, new Map());
+    const plan = await planRetries(runtime, left, options);
     refusals.push(...plan.refusals);
+    needsForce += plan.needsForce;
     const saved = new Set((await saveRetries(runtime.store, plan.retries)).map(keyText));
     count += saved.size;
     const conflicts: JobRecord[] = [];
@@ -65,7 +85,8 @@ export async function retryJobs(
     const reloaded = await reloadJobs(runtime.store, conflicts);
     left = reloaded.filter((job) => conflicts.some(({ history }) => history === job.history));
   }
-  return { count, refusals: [...refusals, ...left.map(() => "it keeps changing; try again")] };
+  refusals.push(...left.map(() => "it keeps changing; try again"));
+  return { count, refusals, needsForce };
 }
 
 /** Discards the oldest unread message with this name of a Job that `retryJobs` can reopen. */
@@ -73,9 +94,10 @@ export async function discardMessage(
   runtime: Runtime,
   job: JobRecord,
   name: string,
+  options: Forcing,
 ): Promise<void> {
   const { waits, now } = runtime.store;
-  if ((await planRetries(runtime, [job], new Map())).retries.length === 0) return;
+  if ((await planRetries(runtime, [job], options)).retries.length === 0) return;
   const [message] = await waits.oldestMessages(job, [name]);
   // All discarded messages of one name share one entry, so that they cannot fill the journal.
   const entry = { name: storedName("error", name, "discarded"), value: "{}", at: now() };
@@ -90,7 +112,8 @@ export async function discardMessage(
 export async function planRetries(
   runtime: Runtime,
   records: readonly JobRecord[],
-  holders: Map<string, string>,
+  { force }: Forcing,
+  holders = new Map<string, string>(),
 ): Promise<RetryPlan> {
   const { store } = runtime;
   const failed = records.filter(({ status }) => status === "failed");
@@ -106,11 +129,14 @@ export async function planRetries(
   const endedRuns = await endedRunsOf(store, failed);
   const retries: Retry[] = [];
   const refusals: string[] = [];
+  let needsForce = 0;
   for (const record of failed) {
     const key = keyOf(record);
     const holder = key && holders.get(key);
     const schedule = schedules.get(record.scheduleUid);
     const write = writeOrRefusal(runtime, record);
+    const notes = notesOf(record);
+    const doubt = force ? undefined : whyRefused(notes.doubt);
     if (typeof write === "string") {
       refusals.push(write);
     } else if (holder !== undefined && holder !== record.id) {
@@ -125,12 +151,15 @@ export async function planRetries(
       );
     } else if (record.scheduleUid !== undefined && schedule === undefined) {
       refusals.push("its schedule was removed; enqueue a new Job");
+    } else if (doubt !== undefined) {
+      refusals.push(doubt);
+      needsForce += 1;
     } else {
       if (key !== undefined) holders.set(key, record.id);
-      retries.push({ write, schedule });
+      retries.push({ write: force ? withNotes(write, forcedAfter(notes)) : write, schedule });
     }
   }
-  return { retries, refusals };
+  return { retries, refusals, needsForce };
 }
 
 /**

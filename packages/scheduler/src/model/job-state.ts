@@ -12,6 +12,7 @@ import {
 } from "@mesh/jobs/internal";
 import type { TypeMarks } from "./encoder.ts";
 import { flowColumns, NO_GROUP } from "./flow-keys.ts";
+import type { JobNotes } from "./job-notes.ts";
 import type { FlowColumns, JobRecord } from "./records.ts";
 import { parseSpec, type WorkSpec } from "./spec.ts";
 
@@ -261,18 +262,19 @@ function pastState(record: JobRecord): WorkState {
 
 /** The inverse of `historyText`. */
 function parseHistory(text: string): StoredHistory {
-  const { job, tasks, snooze, refusals } = JSON.parse(text);
-  return { job: snooze === undefined ? job : { ...job, snooze }, tasks, refusals };
+  const { job, tasks, snooze, ...notes } = JSON.parse(text);
+  return { job: snooze === undefined ? job : { ...job, snooze }, tasks, notes };
 }
 
-type StoredHistory = Pick<WorkState, "job" | "tasks"> & { readonly refusals?: Refusals };
+type StoredHistory = Pick<WorkState, "job" | "tasks"> & { readonly notes: JobNotes };
 
-/** How a history with refusals begins: `historyText` makes them the first field. */
-export const REFUSALS_PREFIX = '{"refusals":';
+/** A note is the first field of a history, so most histories need not be parsed. */
+export const notesOf = ({ history }: Pick<JobRecord, "history">): JobNotes =>
+  /^\{"(snooze|job)"/.test(history ?? "") ? {} : (storedState({ history }).notes ?? {});
 
 /** Undefined unless the Job's last execution ended with a `RateLimitError`. */
 export const refusalsOf = (job: Pick<JobRecord, "history">): Refusals | undefined =>
-  storedState(job).refusals;
+  notesOf(job).refusals;
 
 function specOf(record: JobRecord): WorkSpec {
   const spec = parseSpec(record);

@@ -8,12 +8,13 @@ import {
   promoteJob,
   transitionJob,
 } from "@mesh/jobs";
-import { type Refusals, ttlSecondsOf, withoutLoss } from "@mesh/jobs/internal";
+import { ttlSecondsOf, withoutLoss } from "@mesh/jobs/internal";
+import type { JobNotes } from "./job-notes.ts";
 import {
   factsOf,
+  notesOf,
   parentOf,
   readJob,
-  refusalsOf,
   startsOf,
   storedState,
   type WorkState,
@@ -22,7 +23,6 @@ import {
   inPhase,
   isClaimed,
   isFinished,
-  isQueued,
   isRemote,
   leasedUntil,
   queuedFrom,
@@ -240,7 +240,7 @@ export function rewoundDelay(
 export function promotion(before: JobRecord, now: Instant): JobWrite | undefined {
   if ((before.dueAt ?? now) <= now) return undefined;
   const state = promoteJob(readJob(before), now);
-  const history = state === undefined ? before.history : historyText(state, refusalsOf(before));
+  const history = state === undefined ? before.history : historyText(state, notesOf(before));
   return { before, next: { ...before, version: before.version + 1, ...queuedFrom(now), history } };
 }
 
@@ -253,13 +253,14 @@ export function withResult(
   return { ...write, next: { ...write.next, result } };
 }
 
-/** Adds refusals to a write that leaves its Job queued. The Job's next transition drops them. */
-export function withRefusals(
-  write: JobWrite | undefined,
-  refusals: Refusals | undefined,
-): JobWrite | undefined {
-  if (refusals === undefined || write?.next === undefined || !isQueued(write.next)) return write;
-  return { ...write, next: { ...write.next, history: historyText(readJob(write.next), refusals) } };
+export function withNotes<Write extends JobWrite | undefined>(
+  write: Write,
+  notes: JobNotes | undefined,
+): Write {
+  if (notes === undefined || write?.next?.history === undefined) return write;
+  const { job, tasks, snooze } = JSON.parse(write.next.history);
+  const history = JSON.stringify({ ...notes, snooze, job, tasks });
+  return { ...write, next: { ...write.next, history } };
 }
 
 /** The removal of a Job that is no longer kept. */
@@ -341,10 +342,10 @@ function remainingStartOf(record: JobRecord, state: WorkState): Instant {
 /** The state without its spec, as the `history` column stores it. */
 export function historyText(
   { job: { spec: _, snooze, ...job }, tasks }: WorkState,
-  refusals?: Refusals,
+  notes?: JobNotes,
 ): string {
-  // The stored format has `refusals` and `snooze` beside the Job, not in it.
-  return JSON.stringify({ refusals, snooze, job, tasks: withoutOldMessages(tasks) });
+  // The stored format has the notes and `snooze` beside the Job, not in it.
+  return JSON.stringify({ ...notes, snooze, job, tasks: withoutOldMessages(tasks) });
 }
 
 /** The worker keeps the Job, and its lease, until it reports the end. */

@@ -203,6 +203,8 @@ export type JobTrait =
   | "unqueued"
   /** One of its attempts may have been suspended. */
   | "snoozed"
+  /** It has failed, and its retry may need `force`. */
+  | "doubted"
   /** It has a unique or debounce key. */
   | "keyed"
   /** It is a schedule's run. */

@@ -56,6 +56,8 @@ export function startExecution(
     watcher: undefined,
     steps: undefined,
     reporter: undefined,
+    dropReason: undefined,
+    dropListeners: undefined,
     snooze: undefined,
     completing: undefined,
     hasProgressed: false,

@@ -169,6 +169,8 @@ export interface WorkerState extends WorkerOptions, Supervisor {
    */
   isListed: boolean;
   isStopped: boolean;
+  /** When the last third of the drain begins. Infinite until the worker stops. */
+  handOverAt: number;
   /** When an execution last started. */
   progressAt: number;
   /** Since when claims have found due Jobs without starting one. */

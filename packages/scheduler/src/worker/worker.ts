@@ -65,8 +65,8 @@ export interface Worker {
   countStarted(): number;
   isStopped(): boolean;
   /**
-   * Stops claiming, lets handlers run for `drainMs`, and then aborts them. With several calls, the
-   * earliest deadline applies.
+   * Stops claiming, lets handlers run for `drainMs`, and then aborts them. In the last third, a
+   * handler with steps is handed over at its next one. With several calls, the earliest times apply.
    */
   stop(drainMs: number): Promise<void>;
 }
@@ -128,6 +128,8 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     startedSuccessors: [],
     isListed: false,
     isStopped: false,
+    handOverAt: Infinity,
+    isHandingOver: () => clock.elapsed() >= worker.handOverAt,
     progressAt: clock.elapsed(),
     starvation: undefined,
     tickAt: clock.elapsed(),
@@ -255,6 +257,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     renewSoon: renewals.wake,
     async stop(drainMs) {
       worker.isStopped = true;
+      worker.handOverAt = Math.min(worker.handOverAt, clock.elapsed() + (drainMs * 2) / 3);
       const idle = Promise.all([
         rotation.stop(),
         prefetch.stop(),

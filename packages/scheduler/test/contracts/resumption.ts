@@ -222,7 +222,7 @@ function errors(storeAt: StoreAt): void {
     expect((await run())?.result).toEqual(["Error: declined", "card"]);
   });
 
-  it("is not the suspension that a step has caught", async () => {
+  it("is never the wait inside a step", async () => {
     const { run, send } = await worldOf(storeAt, ({ step, receive }) =>
       step("ask", () => receive("answer", DAY).catch(() => "none")),
     );
@@ -338,7 +338,7 @@ function races(storeAt: StoreAt): void {
   });
 
   itExceptOnBun(
-    "of whole branches ends the loser with its Job, and runs its finally block",
+    "of whole branches drops the loser with its Job, and throws nothing into it",
     async () => {
       const { run, send, done } = await worldOf(storeAt, ({ step, receive }, note) => {
         const cancel = async () => {
@@ -353,7 +353,7 @@ function races(storeAt: StoreAt): void {
       await run();
       await send(1, "paid");
       expect((await run())?.result).toBe("paid");
-      await expect.poll(() => done).toEqual(["finally at 0", "finally at 1"]);
+      expect(done).toEqual([]);
     },
   );
 

@@ -5,6 +5,7 @@ import {
   createScheduler,
   type HandlerContext,
   type JobHandlers,
+  type Middleware,
   type SchedulerEvent,
 } from "../../src/index.ts";
 import { claimJobs, wakeEarly } from "../support/claims.ts";
@@ -368,13 +369,15 @@ function refusals(storeAt: StoreAt): void {
 function messages(storeAt: StoreAt): void {
   it.each(["before", "during", "after"])("arrive when sent %s the call", async (when) => {
     const send = async (at: string) => at === when && world.scheduler.send("p", "approval", "yes");
-    const world = await worldOf(storeAt, ({ receive }) =>
-      receive("approval", DAY).catch(async () => {
-        await send("during");
-        const checks = await world.store.wakes.checks(9);
-        await world.store.wakes.commit({ notices: checks.flatMap(({ notices }) => notices) });
-      }),
-    );
+    const sendDuring = async () => {
+      await send("during");
+      const checks = await world.store.wakes.checks(9);
+      await world.store.wakes.commit({ notices: checks.flatMap(({ notices }) => notices) });
+    };
+    const middleware: Middleware[] = [(_, next) => next().catch(sendDuring)];
+    const world = await worldOf(storeAt, ({ receive }) => receive("approval", DAY), {
+      limits: { middleware },
+    });
     await send("before");
     await world.run();
     await send("after");

@@ -82,7 +82,7 @@ describe.each(EVERY_TRACKING)("%s", (_, schedulerOf) => {
       };
       const { run, test } = await schedulerOf(handler, { defaults: { backoffLimit } });
       let job = await run();
-      while (how === "a manual retry" && (await test.retry(job.id)))
+      while (how === "a manual retry" && (await test.retry(job.id, { force: true })))
         job = await test.waitFor(job.id, LONG);
       expect([job.status, calls.join(" ")]).toEqual(["succeeded", expected]);
     });
@@ -217,7 +217,7 @@ describe.each(EVERY_TRACKING)("%s", (_, schedulerOf) => {
       throw new Error("not shipped", isCause ? { cause } : {});
     });
     const { id } = await run();
-    await test.retry(id);
+    await test.retry(id, { force: isCause });
     await test.waitFor(id, LONG);
     expect(charges).toBe(expected);
   });

@@ -108,15 +108,14 @@ it("a message that came between two races wins the second against a quick step",
   expect((await test.waitFor(id)).result).toBe("cancelled");
 });
 
-it("a replayed error keeps the status of its response, and the suspension has a code", async () => {
+it("a replayed error keeps the status of its response", async () => {
   const error = Object.assign(new Error("HTTP"), { response: new Response("", { status: 402 }) });
-  const codes: unknown[] = [];
   const { run } = schedulerOf(async ({ step, receive }) => {
     const caught = await step("a", () => Promise.reject(error)).catch((thrown) => thrown);
-    await receive("answer", DAY).catch(({ code }) => codes.push(code));
+    await receive("answer", DAY);
     return caught.response.status;
   });
-  expect([(await run()).result, codes]).toEqual([402, ["snoozed"]]);
+  expect((await run()).result).toBe(402);
 });
 
 it("an error is replayed without the handler's edits", async () => {

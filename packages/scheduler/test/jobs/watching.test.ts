@@ -256,7 +256,7 @@ describe.skipIf(isBun).each(WATCHED_OR_NOT)("%s", (_, schedulerOf) => {
     expect((await test.waitFor(id)).result).toBe(1);
   });
 
-  it("a step can contain the first wait after an await, and catch its suspension", async () => {
+  it("a step can contain the first wait after an await", async () => {
     const { test, warnings } = await schedulerOf(({ step, receive }) =>
       step("ask", async () => {
         await setTimeout(1);
@@ -292,9 +292,8 @@ describe.skipIf(isBun).each(WATCHED_OR_NOT)("%s", (_, schedulerOf) => {
   });
 
   it("a branch that outlives its run is no unhandled rejection, and runs no step", async () => {
-    let [runs, asks, ends] = [0, 0, 0];
+    let [asks, ends] = [0, 0];
     const { run } = await schedulerOf(async ({ step, receive }) => {
-      runs += 1;
       const ask = async () => [await setTimeout(50), await step("ask", () => ++asks)];
       const asking = (async () => {
         try {
@@ -308,7 +307,7 @@ describe.skipIf(isBun).each(WATCHED_OR_NOT)("%s", (_, schedulerOf) => {
       await asking;
     });
     await run();
-    await expect.poll(() => [asks, ends], WAIT).toEqual([1, runs]);
+    await expect.poll(() => [asks, ends], WAIT).toEqual([1, 2]);
   });
 
   it("steps without any wait keep the winner of their race after an interruption", async () => {

@@ -67,7 +67,7 @@ it.each([
   expect(await scheduler.job("a")).toMatchObject({ status: "pending", attempts: 0 });
 });
 
-describe("a handler with steps is handed over at its next step", () => {
+describe("in the last third of a drain, a handler is handed over at its next step", () => {
   type Step = (name: string, seconds: number) => Promise<unknown>;
   const exclusively = async (step: Step) => {
     for (const name of ["a", "b", "c"]) await step(name, 20);
@@ -75,7 +75,10 @@ describe("a handler with steps is handed over at its next step", () => {
 
   it.each<[string, (step: Step, context: HandlerContext) => Promise<unknown>]>([
     ["in turn", exclusively],
-    ["in parallel", (step) => Promise.all([step("a", 20), step("b", 5).then(() => step("c", 60))])],
+    [
+      "in parallel",
+      (step) => Promise.all([step("a", 20), step("b", 18).then(() => step("c", 60))]),
+    ],
     ["that catches everything", (step) => exclusively((...call) => step(...call).catch(() => {}))],
     [
       "with a step inside a step",

@@ -6,6 +6,7 @@ import type { JobWaitFor } from "@mesh/jobs";
 import type { AttemptEnding } from "../../jobs/transitions.ts";
 import type { JobContext, StepContext, StepOptions } from "../../model/handler.ts";
 import type { HandlerContext } from "../../model/handler-context.ts";
+import type { JobNotes } from "../../model/job-notes.ts";
 import { readJob, type WorkState } from "../../model/job-state.ts";
 import type { JobRecord, JobWrite } from "../../model/records.ts";
 import type { WorkSpec } from "../../model/spec.ts";
@@ -45,6 +46,10 @@ export interface Execution {
   /** `steps` and `reporter` are created together, when the handler first needs one of them. */
   steps: Steps | undefined;
   reporter: Reporter | undefined;
+  /** Set once the handler is dropped, as `drop.ts` describes. */
+  dropReason: unknown;
+  /** They reject what middleware awaits. Undefined without middleware. */
+  dropListeners: ((reason: unknown) => void)[] | undefined;
   /** The handler's last call of `snooze`. */
   snooze: Snooze | undefined;
   /** Set once the handler has called `complete`. Resolves to its write, unless that failed. */
@@ -55,8 +60,8 @@ export interface Execution {
 
 /** What an execution needs from its worker. */
 export interface Supervisor {
-  /** Whether the worker is stopping, and lets its executions end. */
-  readonly isStopped: boolean;
+  /** Whether the worker is in the last third of its drain, in which no further step starts. */
+  isHandingOver(): boolean;
   /** Aborts the execution as a shutdown does, so that another worker continues the Job. */
   interrupt(execution: Execution): void;
   /** Stores the pause of a `RateLimitError`, and resolves with whether it could. */
@@ -68,18 +73,14 @@ export interface Supervisor {
 /** The steps and waits of an execution. `handlers/steps` implements them. */
 export interface Steps extends Pick<HandlerContext, "children" | "receive"> {
   step(name: string, run: (context: StepContext) => unknown, options?: StepOptions): Promise<never>;
-  /**
-   * Whether a wait or a `fatal` error has interrupted the handler. Every further step or wait then
-   * throws, so that a `catch` block cannot run a step.
-   */
+  /** Whether the handler is dropped, or a `fatal` error has failed it. It can change nothing then. */
+  isHalted(): boolean;
+  /** The result of a call that is not made: it stays pending, unless middleware has made it. */
+  hold(): Promise<never>;
+  /** Whether the Job is about to wait. */
   isSuspended(): boolean;
-  /**
-   * The rejected promise that a step or wait returns while the handler is suspended. If the handler
-   * keeps catching the rejection, its execution is ended.
-   */
-  refuse(): Promise<never>;
-  /** Whether the handler is suspended, or a step has returned a snooze. */
-  hasSnoozed(): boolean;
+  /** Whether the running code has already run before the Job's last wait. */
+  isRepeating(): boolean;
   /**
    * Called when the handler has ended. Runs the waits that it left pending, unless it failed, waits
    * for its running steps, and stores the caught errors that a replay needs.
@@ -89,6 +90,7 @@ export interface Steps extends Pick<HandlerContext, "children" | "receive"> {
     readonly unmet?: readonly Unmet[] | undefined;
     /** An error that fails the attempt even if the handler has returned normally. */
     readonly lateError?: unknown;
+    readonly notes?: JobNotes | undefined;
   }>;
 }
 
@@ -124,6 +126,10 @@ interface Snooze extends Unmet {
 /** Whether the execution's ending is known: its handler has ended, or was abandoned. */
 export const hasEnded = ({ stage }: Execution): boolean =>
   stage !== "running" && stage !== "failing";
+
+/** Whether the reason of an abort is a shutdown or a lost lease, so another worker resumes the Job. */
+export const isInterruption = (reason: unknown): boolean =>
+  ["stopping", "leaseLost"].includes(Object(reason).code);
 
 export const stateOf = ({ record }: Execution): WorkState => readJob(record);
 

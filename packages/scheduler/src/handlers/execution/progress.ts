@@ -4,6 +4,7 @@ import { inNeutralContext } from "../../model/neutral-context.ts";
 import { describeRefusal, encodeOrRefuse } from "../../model/values.ts";
 import { escapeNonAscii, isEncodingError } from "../../stores/encoding-errors.ts";
 import { logOf, type StoredLine, type StoredLog } from "../../stores/job-data.ts";
+import { isInMiddleware } from "./drop.ts";
 import { entryWriterOf } from "./entry-writes.ts";
 import { type Execution, isFirstClaim, type Reporter } from "./execution.ts";
 import { warn } from "./warnings.ts";
@@ -71,6 +72,16 @@ export function createReporter(execution: Execution, number: number): Reporter {
     unsaved.add(kind);
     if (timer === undefined) inNeutralContext(flush);
   };
+  const addLine = (text: string): void => {
+    const kept = text.length > MAX_LINE_LENGTH ? `${text.slice(0, MAX_LINE_LENGTH - 1)}…` : text;
+    if (own.lines.push({ at: store.now(), attempt: number, text: kept }) > MAX_LINES) {
+      own.lines.shift();
+      own.dropped += 1;
+    }
+    changed("log");
+  };
+  const isMuted = (): boolean =>
+    Boolean(execution.dropReason ?? execution.steps?.isRepeating()) && !isInMiddleware();
   return {
     progress(value) {
       const json = encodeOrRefuse(value, { maxBytes: MAX_PROGRESS_BYTES });
@@ -80,21 +91,17 @@ export function createReporter(execution: Execution, number: number): Reporter {
         // A percentage of zero rows is `NaN`, which is no reason to fail the work.
         return warn(execution, "valueNotStored", text);
       }
+      if (isMuted()) return;
       progress = json;
       changed("progress");
     },
     log(text) {
       if (typeof text !== "string")
         throw typeError("invalidArgument", `log takes a string, found ${quote(text)}`);
-      const kept = text.length > MAX_LINE_LENGTH ? `${text.slice(0, MAX_LINE_LENGTH - 1)}…` : text;
-      if (own.lines.push({ at: store.now(), attempt: number, text: kept }) > MAX_LINES) {
-        own.lines.shift();
-        own.dropped += 1;
-      }
-      changed("log");
+      if (!isMuted()) addLine(text);
     },
     logOnce(text) {
-      if (!warnings.has(text)) this.log(text);
+      if (!warnings.has(text)) addLine(text);
       warnings.add(text);
       // Write a warning after success at once, because no later attempt will write this log.
       if (isClosed && execution.handlerStatus === "succeeded") void this.close();

@@ -1,5 +1,9 @@
-// Creates the Jobs of a call of `children`, and reopens them after a retry of their parent.
+// Creates the Jobs of a call of `children`, recognizes them in a replay, and reopens them after a
+// retry of their parent.
 
+import type { Instant } from "@mesh/input";
+import { PermanentError } from "../../errors/errors.ts";
+import { firstIndexesOf } from "../../jobs/child-lists.ts";
 import {
   childRecords,
   describeEscape,
@@ -7,17 +11,19 @@ import {
   isPermanentConflict,
   takenError,
 } from "../../jobs/child-records.ts";
+import { matchEdited } from "../../jobs/edited-children.ts";
 import { checkNoCycle } from "../../jobs/ordered-children.ts";
 import type { EnqueuedJob } from "../../model/enqueued-job.ts";
 import { reopenedEvent } from "../../model/events.ts";
-import { requestedDeadlineOf } from "../../model/job-state.ts";
+import { forcedAfter, whyRefused } from "../../model/job-notes.ts";
+import { notesOf, requestedDeadlineOf } from "../../model/job-state.ts";
 import type { Created } from "../../model/journal-entries.ts";
-import { type JobRecord, keyText } from "../../model/records.ts";
+import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import { callPrefixOf } from "../../model/waits.ts";
-import { retryWrite } from "../../model/writes.ts";
+import { retryWrite, withNotes } from "../../model/writes.ts";
 import { loadableBatches } from "../../stores/batches.ts";
 import { type ChildSummary, hasFailed } from "../../stores/child-summaries.ts";
-import { asPermanent } from "../execution/errors.ts";
+import { asPermanent, fatal } from "../execution/errors.ts";
 import { type Execution, signalOf } from "../execution/execution.ts";
 import { duringOutage } from "../execution/outage.ts";
 import { warn } from "../execution/warnings.ts";
@@ -41,11 +47,42 @@ export interface List {
   readonly trace: string | undefined;
 }
 
-/**
- * Stores the children together with their step. Returns undefined on success, or a description of
- * the unique key that another Job holds for now.
- */
-export async function create(list: List): Promise<string | undefined> {
+/** Why children cannot be created or reopened yet, and until when at most, if that is known. */
+export interface Obstacle {
+  readonly reason: string;
+  readonly until?: Instant;
+}
+
+/** Maps each Job of the list to its index in the first execution. Throws if the lists differ. */
+export async function indexesOf(list: Omit<List, "indexes">): Promise<List["indexes"]> {
+  const { execution, journal, stored, jobs, items, label } = list;
+  const { store, definitions } = execution.runtime;
+  const entry = journal.get(stored);
+  if (entry === undefined) return undefined;
+  const { call, count, budget } = entry.value as Created;
+  // An entry without fingerprints is from an earlier release, so only the length can be compared.
+  if (entry.items === undefined && jobs?.length === count) return undefined;
+  const exact = firstIndexesOf(items, entry.items ?? "?");
+  if (exact && !exact.includes(undefined)) return exact as readonly number[];
+  const what = `${label} got other Jobs than in its first run`;
+  const fix = 'build it from the result of a step, as in await step("list", () => query())';
+  if (!exact) throw fatal(new PermanentError(`${what}: the list had ${count} Jobs then; ${fix}`));
+  const named = jobs.map((job) => ({
+    ...job,
+    work: `${definitions?.nameOf(job.work) ?? job.work}`,
+  }));
+  const found = await duringOutage(execution, () =>
+    matchEdited(store, { parent: execution.record, call }, named, exact),
+  );
+  if (typeof found !== "string") return found;
+  if (journal.isForced && budget < list.budget) return undefined;
+  const deploy = "if a deploy changed it, retry(id, { force: true }) pairs the Jobs by position";
+  const message = `${what}: ${found}. If the list comes from changing data, ${fix}; ${deploy}`;
+  throw fatal(new PermanentError(message), { kind: "changedChildren" });
+}
+
+/** Stores the children together with their step, unless another Job holds a unique key for now. */
+export async function create(list: List): Promise<Obstacle | undefined> {
   const { execution, journal, stored, budget, items } = list;
   const { runtime } = execution;
   signalOf(execution).throwIfAborted();
@@ -64,9 +101,9 @@ export async function create(list: List): Promise<string | undefined> {
 
 /**
  * After a retry of the parent, reopens the children that did not succeed and recreates deleted
- * ones. Returns undefined on success, or why that is not possible yet.
+ * ones. Returns undefined on success.
  */
-export async function runAgain(list: List, created: Created): Promise<string | undefined> {
+export async function runAgain(list: List, created: Created): Promise<Obstacle | undefined> {
   const { execution, budget, indexes } = list;
   const { store, retention, emit } = execution.runtime;
   const parent = execution.record;
@@ -75,11 +112,14 @@ export async function runAgain(list: List, created: Created): Promise<string | u
     child && hasFailed(child) ? { id: child.id, namespace: parent.namespace } : [],
   );
   // Load the children in pages, because each record holds all of its attempts.
-  for (const page of await duringOutage(execution, () => loadableBatches(store, keys, PAGE))) {
+  const pages = await duringOutage(execution, () => loadableBatches(store, keys, PAGE));
+  const obstacle = await checkReopening(list, pages);
+  if (obstacle) return obstacle;
+  for (const page of pages) {
     const at = store.now();
     const failed = await duringOutage(execution, () => store.loadJobs(page));
     const taken = await checked(list, () => describeTakenKey(store, parent, failed));
-    if (taken !== undefined) return taken;
+    if (taken !== undefined) return { reason: taken };
     const writes = failed.flatMap((child) => {
       const deadlineSeconds = requestedDeadlineOf(child);
       const event = {
@@ -88,7 +128,8 @@ export async function runAgain(list: List, created: Created): Promise<string | u
         deadlineSeconds,
         includesCancelled: true,
       } as const;
-      return retryWrite(child, event, retention) ?? [];
+      const notes = list.journal.isForced ? forcedAfter(notesOf(child)) : undefined;
+      return withNotes(retryWrite(child, event, retention), notes) ?? [];
     });
     if (writes.length < page.length) return STOPPING;
     const saved = new Set(
@@ -112,7 +153,28 @@ export async function runAgain(list: List, created: Created): Promise<string | u
 }
 
 const PAGE = 100;
-const STOPPING = "a cancelled child must run again, and has not stopped yet";
+const STOPPING: Obstacle = { reason: "a cancelled child must run again, and has not stopped yet" };
+
+/** Looks at all children before any is reopened. Throws if one of them needs `force`. */
+async function checkReopening(
+  { execution, journal, label }: List,
+  pages: readonly (readonly JobKey[])[],
+): Promise<Obstacle | undefined> {
+  const { store } = execution.runtime;
+  let until = 0;
+  for (const page of pages) {
+    for (const child of await duringOutage(execution, () => store.loadJobs(page))) {
+      const { doubt, reservedUntil = 0 } = notesOf(child);
+      until = Math.max(until, reservedUntil);
+      const why = !journal.isForced && whyRefused(doubt);
+      if (!why) continue;
+      const message = `${label}: the child ${child.id} was not retried: ${why}`;
+      throw fatal(new PermanentError(message), doubt);
+    }
+  }
+  const reason = "a worker had prefetched a cancelled child, and may still report its result";
+  return until > store.now() ? { reason, until } : undefined;
+}
 
 /** The children in their original order, with `undefined` for a child that was deleted. */
 export async function loadChildren(
@@ -140,13 +202,13 @@ function recordsOf(list: List, call: string, jobs: List["jobs"]): Promise<readon
 
 /**
  * Calls `save` with a writer that stores a journal entry and these children atomically. Returns
- * undefined on success, or a description of the unique key that another Job holds for now.
+ * undefined on success, or the unique key that another Job holds for now.
  */
 async function withChildren(
   list: List,
   records: readonly JobRecord[],
   save: (write: WriteEntry) => Promise<void>,
-): Promise<string | undefined> {
+): Promise<Obstacle | undefined> {
   const { execution } = list;
   const { runtime } = execution;
   const { waits, jobData } = runtime.store;
@@ -166,6 +228,7 @@ async function withChildren(
   const child = taken;
   return checked(list, async () => {
     if (await isPermanentConflict(runtime.store, child, records)) throw takenError(child);
-    return (await describeTakenKey(runtime.store, execution.record, [child])) ?? "a key was in use";
+    const reason = await describeTakenKey(runtime.store, execution.record, [child]);
+    return { reason: reason ?? "a key was in use" };
   });
 }

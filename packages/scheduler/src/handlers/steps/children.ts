@@ -6,7 +6,7 @@ import { budgetOf, type ChildrenFacts, decideChildren } from "@mesh/jobs/interna
 import { summarizeError } from "@mesh/views";
 import { ChildFailedError, PermanentError } from "../../errors/errors.ts";
 import { errorFrom } from "../../errors/stored-error.ts";
-import { fingerprintsOf, firstIndexesOf } from "../../jobs/child-lists.ts";
+import { fingerprintsOf } from "../../jobs/child-lists.ts";
 import { childIdOf } from "../../jobs/child-records.ts";
 import { decodeValue, type TypeMarks } from "../../model/encoder.ts";
 import type { EnqueuedJob } from "../../model/enqueued-job.ts";
@@ -17,10 +17,17 @@ import { NO_TIMEOUT } from "../../model/waits.ts";
 import { type ChildSummary, hasFailed } from "../../stores/child-summaries.ts";
 import { byCall, callsOf } from "../../stores/waits.ts";
 import { anyValue, check } from "../../validation/input.ts";
-import { asPermanent, fatal } from "../execution/errors.ts";
+import { asPermanent } from "../execution/errors.ts";
 import { type Execution, stateOf, type Unmet } from "../execution/execution.ts";
 import { duringOutage } from "../execution/outage.ts";
-import { create, type List, loadChildren, runAgain } from "./child-jobs.ts";
+import {
+  create,
+  indexesOf,
+  type List,
+  loadChildren,
+  type Obstacle,
+  runAgain,
+} from "./child-jobs.ts";
 import { dueTime, type Journal, type OperationJournal } from "./journal.ts";
 import type { Condition, Met, Operation, Poll, Replayed } from "./operation.ts";
 import { checkName, perPoll, RANK } from "./operation.ts";
@@ -97,7 +104,7 @@ export function childrenOperation(
       const budget = budgetOf(stateOf(execution));
       const list = { execution, journal, label, stored, jobs, items, budget };
       const given = { ...list, trace: telemetry?.trace(), name, onFailure, childWaits, isHeld };
-      return open({ ...given, indexes: indexesOf(given) });
+      return open({ ...given, indexes: await indexesOf(given) });
     },
   };
 }
@@ -108,22 +115,6 @@ interface Given extends List {
   readonly isHeld: boolean;
   readonly name: string;
   readonly onFailure: "Fail" | "Continue";
-}
-
-/** Maps each Job of the list to its index in the first execution. Throws if the lists differ. */
-function indexesOf(list: Omit<List, "indexes">): List["indexes"] {
-  const { journal, stored, jobs, items, label } = list;
-  const entry = journal.get(stored);
-  if (entry === undefined) return undefined;
-  const indexes = entry.items === undefined ? undefined : firstIndexesOf(items, entry.items);
-  const { count } = entry.value as Created;
-  // An entry without fingerprints is from an earlier release, so only the length can be compared.
-  if (entry.items === undefined ? jobs?.length !== count : indexes === undefined) {
-    const what = `${label} got other Jobs than in its first run, whose outcomes it has`;
-    const fix = 'build the list from the result of a step, as in await step("list", () => query())';
-    throw fatal(new PermanentError(`${what}: ${fix}`));
-  }
-  return indexes;
 }
 
 async function open(given: Given): Promise<Replayed | Condition> {
@@ -145,11 +136,11 @@ async function open(given: Given): Promise<Replayed | Condition> {
 
 /**
  * The condition that an operation's children have ended. `prepare` creates or reopens them, and is
- * repeated as long as it returns a reason why it cannot.
+ * repeated as long as it returns an obstacle.
  */
 async function conditionOf(
   given: Given,
-  prepare?: () => Promise<string | undefined>,
+  prepare?: () => Promise<Obstacle | undefined>,
 ): Promise<Condition> {
   const { execution, journal, stored, childWaits, name, onFailure } = given;
   const { store } = execution.runtime;
@@ -157,9 +148,8 @@ async function conditionOf(
   const created = (): Created => journal.get(stored)?.value as Created;
   let obstacle: Unmet | undefined;
   const tryPrepare = async (): Promise<void> => {
-    const reason = await prepare?.();
-    obstacle =
-      reason === undefined ? undefined : await retryOf(journal, stored, store.now(), reason);
+    const found = await prepare?.();
+    obstacle = found && (await retryOf(journal, stored, store.now(), found));
     if (obstacle === undefined) childWaits.open.add(created().call);
   };
   if (given.isHeld && prepare) obstacle = { until: 0 };
@@ -185,12 +175,15 @@ async function conditionOf(
   };
 }
 
-async function retryOf(journal: Journal, stored: string, now: Instant, reason: string) {
+async function retryOf(journal: Journal, stored: string, now: Instant, obstacle: Obstacle) {
   const first = dueTime(journal, stored, now, () => now);
   await first.persist();
   const { min, max, part } = RETRY_MS;
   const delayMs = Math.round(Math.min(Math.max((now - first.at) * part, min), max));
-  return { until: now + delayMs, reason } satisfies Unmet;
+  return {
+    ...obstacle,
+    until: Math.min(now + delayMs, obstacle.until ?? Infinity),
+  } satisfies Unmet;
 }
 
 /**

@@ -2,12 +2,16 @@
 
 import { quote } from "@mesh/input";
 import { PermanentError } from "../../errors/errors.ts";
+import { releaseInstanceTests } from "../../model/instance-tests.ts";
+import { notesOf } from "../../model/job-state.ts";
+import { findStepAfterFailure, type Thrown } from "../../model/received-outcomes.ts";
 import { waitAtMost } from "../../runtime/clock.ts";
-import { type Steps, signalOf, snoozeOf } from "../execution/execution.ts";
+import { doubtOf } from "../execution/errors.ts";
+import { type Steps, signalOf, snoozeOf, type Unmet } from "../execution/execution.ts";
 import { rateLimitOf } from "../execution/rate-limit.ts";
 import { warn } from "../execution/warnings.ts";
 import { isRace, useOf } from "./awaits.ts";
-import { changed, interruptAll, MAX_ABANDONED_MS } from "./loop.ts";
+import { changed, isWait, MAX_ABANDONED_MS, unstartedOf } from "./loop.ts";
 import { detourOf } from "./replay.ts";
 import {
   isStopping,
@@ -26,24 +30,25 @@ export async function close(
   // A worker that stops does not count a failure, also of an execution that has only replayed its
   // operations.
   if (ending) outcomes.signal ??= signalOf(execution);
-  const isDone = (): boolean => !ending && !snoozeOf(execution) && !loop.interrupted;
-  const mistake = loop.interrupted ? undefined : detourOf(state);
-  if (!isDone() && !isRefused && !loop.interrupted && !mistake) warnIfStuck(state, ending?.error);
+  const isDone = (): boolean => !ending && !snoozeOf(execution) && !loop.halt;
+  const mistake = loop.halt ? undefined : detourOf(state);
+  const thrown = { error: ending?.error, timing: timingOf(state) };
+  if (!isDone() && !isRefused && !loop.halt && !mistake) warnIfStuck(state, thrown);
   const untilIdle = (phase: StepsState["phase"]): Promise<void> =>
     new Promise((onIdle) => changed(Object.assign(state, { phase, onIdle })));
-  const hasWaits = pendingOf(state).some(({ operation }) => operation.mayWait);
-  if (!ending && !mistake && !outcomes.isStopped && !loop.interrupted && hasWaits)
+  if (!ending && !mistake && !loop.halt && pendingOf(state).some(isWait))
     await untilIdle("returned");
-  state.hasReturned = isDone() && !outcomes.isStopped;
+  state.hasReturned = isDone();
   // Wait for running steps, so that none runs a second time, and none fails unnoticed.
   if (state.hasReturned ? workingOf(state).some(isWanted) : outcomes.pending.size > 0)
     await waitAtMost(untilIdle("closing"), MAX_ABANDONED_MS);
   const unfinished = workingOf(state).filter(isWanted).map(unfinishedError);
   const ignored = [...(await outcomes.rejections.close()), ...unfinished];
   state.phase = "closed";
-  // If the handler caught an operation's shutdown error and returned, its work is not done: fail
-  // it.
-  const own = isDone() ? (outcomes.isStopped ? [outcomes.signal?.reason] : ignored) : [];
+  releaseInstanceTests(execution);
+  // A handler that has returned is not done if a shutdown has held a call that it did not await.
+  const isCutOff = isStopping(state) && unstartedOf(state).length > 0;
+  const own = isDone() ? (isCutOff ? [outcomes.signal?.reason] : ignored) : [];
   // `late` is the `PermanentError` of an operation that the handler did not wait for. After a rate
   // limit the handler runs again, so ignore that error if the handler may catch it then.
   const { failures, late } = outcomes;
@@ -53,21 +58,34 @@ export async function close(
     uncaught ??
     (own.length > 0 ? own[0] || new Error(`a step threw ${quote(own[0])}`) : undefined);
   const unmet = loop.suspendedFor;
-  if (pendingOf(state).some(({ operation, condition }) => operation.mayWait || condition))
-    interruptAll(state);
+  const error = lateError ? { errors: [lateError, ...own] } : thrown.error;
   try {
     if (!lateError && unmet) await failures?.save();
     else if (!isRefused && isStopping(state)) await failures?.save();
     else if (ending || lateError) {
       // The forgotten steps run again, which only a failure that counts may cause.
       if (execution.stage === "running") execution.stage = "failing";
-      const error = lateError ? { errors: [lateError, ...own] } : ending?.error;
-      await failures?.forget(error, isRefused);
+      const timing = lateError ? "imposed" : thrown.timing;
+      await failures?.forget(outcomes.received, { error, timing }, isRefused);
     }
   } catch (error) {
     return { lateError: lateError ?? (ending && !isRefused ? undefined : error) };
   }
-  return { unmet, lateError };
+  if (unmet && !lateError) return { unmet, notes: { reportedUpTo: reportedUpTo(state, unmet) } };
+  const steps = (ending ?? lateError) ? findStepAfterFailure(outcomes.received, error) : undefined;
+  const doubt = doubtOf(lateError) ?? (steps && { kind: "stepAfterFailure" as const, ...steps });
+  return { lateError, notes: doubt && { doubt } };
+}
+
+function timingOf({ outcomes, loop }: StepsState): Thrown["timing"] {
+  if (outcomes.signal?.aborted) return "imposed";
+  return loop.isReacting ? "prompt" : "later";
+}
+
+/** What follows the last outcome is new after a snooze, because `snoozes` has changed. */
+function reportedUpTo({ loop, execution }: StepsState, unmet: readonly Unmet[]): number {
+  const own = loop.lastHanded - (unmet.some(({ isCounted }) => isCounted) ? 1 : 0);
+  return Math.max(own, notesOf(execution.record).reportedUpTo ?? own);
 }
 
 const isWanted = ({ node }: PendingOperation): boolean =>
@@ -76,8 +94,8 @@ const isWanted = ({ node }: PendingOperation): boolean =>
 /**
  * Warns of an execution that only replayed a handled error, and so ends as every later one will.
  */
-function warnIfStuck({ execution, outcomes, loop }: StepsState, error: unknown): void {
-  const name = outcomes.failures?.keptName(error);
+function warnIfStuck({ execution, outcomes, loop }: StepsState, thrown: Thrown): void {
+  const name = outcomes.failures?.keptName(outcomes.received, thrown);
   if (name === undefined || !loop.isReacting || outcomes.lastOrder > outcomes.storedOrder) return;
   const what = `the step ${quote(name)} does not run again, because a later step has succeeded`;
   warn(

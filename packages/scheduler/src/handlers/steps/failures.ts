@@ -1,12 +1,11 @@
 // Stores the errors that a handler's operations have thrown, so that a replay throws them again.
 // One rule says when a failed step runs again instead: after the handler has failed, snoozed or hit
-// a rate limit, unless a later operation has succeeded and the handler's error was not caused by
-// it.
+// a rate limit, unless a later operation has succeeded and `failuresToRepeat` does not name it.
 
 import { quote } from "@mesh/input";
 import { roundOf } from "@mesh/jobs/internal";
 import { PermanentError } from "../../errors/errors.ts";
-import { causesOf } from "../../errors/thrown.ts";
+import { notesOf } from "../../model/job-state.ts";
 import {
   type Origin,
   type Position,
@@ -14,6 +13,11 @@ import {
   type Tries,
   triesName,
 } from "../../model/journal-entries.ts";
+import {
+  failuresToRepeat,
+  type ReceivedOutcome,
+  type Thrown,
+} from "../../model/received-outcomes.ts";
 import { definitionOf } from "../execution/contracts.ts";
 import { fatal } from "../execution/errors.ts";
 import { type Execution, stateOf } from "../execution/execution.ts";
@@ -33,6 +37,8 @@ import {
 /** The most failures that a Job stores, because a handler can repeat a failed step forever. */
 const MAX_FAILURES = 1_000;
 
+type Received = readonly ReceivedOutcome[];
+
 export type Failures = ReturnType<typeof failuresOf>;
 
 /** `onCertainFlaw` fails the attempt, when the handler needs what a stored error lacks. */
@@ -46,15 +52,16 @@ export function failuresOf(
   const read = readFailures(stateOf(execution), journal.get);
   const { stored, forgotten, lastOrder, overtakers, ...segments } = read;
   const isHandled = (one: Failure): boolean => journal.isFollowed(orderOf(one), !one.isOuter);
-  const saved = stored.flatMap(([one, isEarlier]) => (isEarlier && !isHandled(one) ? [] : one));
+  const { forced } = notesOf(execution.record);
+  const saved = stored.flatMap(([one, isEarlier]) =>
+    (isEarlier && !isHandled(one)) || orderOf(one) === forced?.repeats ? [] : one,
+  );
   // The failures whose operations run again. They are forgotten before any operation starts,
   // because that operation's success would make them look handled.
   const toForget = stored.flatMap(([one]) => (saved.includes(one) ? [] : orderOf(one)));
   const unsaved: Failure[] = [];
   const newOvertakers: Overtaker[] = [];
   const unasked = new Map(saved.map((one) => [`${one.repeat} ${one.stored}`, one]));
-  /** The values that this execution's operations have thrown, by sequence number. */
-  const thrown = new Map<number, unknown>();
   const repeats = new Map<string, number>();
   let writing: Promise<void> = Promise.resolve();
   let suspect: { readonly order: number; readonly error: Error } | undefined;
@@ -92,14 +99,17 @@ export function failuresOf(
     const onFlaw = ({ text, isCertain }: Flaw): void => {
       const step = `the step ${quote(failure.name ?? failure.stored)} failed in an earlier run`;
       const advice = "catch an expected failure inside the step, and return it as a result";
-      const error = fatal(new PermanentError(`${step}, and ${text}, or ${advice}`));
-      suspect ??= { order: orderOf(failure), error };
+      const order = orderOf(failure);
+      const doubt = failure.isMissing && ({ kind: "missingError", order } as const);
+      const error = fatal(new PermanentError(`${step}, and ${text}, or ${advice}`), doubt);
+      suspect ??= { order, error };
       if (!isCertain) return;
       onCertainFlaw(error);
       throw error;
     };
-    const encoded = failure.isMissing ? missingError(failure.flaw) : failure.error;
-    return decodeError(encoded, classes(), onFlaw);
+    const decoding = { classes: classes(), onFlaw, holder: execution };
+    const { isMissing, flaw = "", error } = failure;
+    return isMissing ? missingError(flaw, decoding) : decodeError(error, decoding);
   };
   const addOvertaker = (one: Overtaker): void => {
     const isSame = ({ call, overtook }: Overtaker): boolean =>
@@ -110,11 +120,10 @@ export function failuresOf(
     lastOrder,
     addOvertaker,
     overtakers: overtakers.map((one): StoredOperation => ({ ...one, order: Infinity })),
-    /** A step whose stored error was replayed, unless `error` makes a step run again. */
-    keptName(error: unknown): string | undefined {
-      const causes = causesOf(error);
-      if ([...thrown.values()].some((one) => causes.has(one))) return undefined;
-      return saved.find((one) => thrown.has(orderOf(one)))?.name;
+    /** A step whose stored error was replayed, unless the handler's error makes a step run again. */
+    keptName(received: Received, thrown: Thrown): string | undefined {
+      if (failuresToRepeat(received, thrown).size > 0) return undefined;
+      return saved.find((one) => wasReceived(received, one))?.name;
     },
     /** The failed operations that a replay issues again. */
     operations: saved.map((one): StoredOperation => {
@@ -137,13 +146,13 @@ export function failuresOf(
     /** How many operations with this name came before the latest one. */
     repeatOf: ({ stored: name }: Operation): number => repeats.get(name) ?? 0,
     /**
-     * Applies the rule to the operations inside a step that has failed with `error` and is retried.
+     * Applies the rule to the operations inside a step that has failed and is retried.
      */
-    forgetNested(error: unknown): void {
-      const causes = causesOf(error);
+    forgetNested(received: Received, thrown: Thrown): void {
+      const repeated = failuresToRepeat(received, thrown);
       for (const list of [saved, unsaved]) {
-        for (const one of list.filter((each) => !each.isOuter && thrown.has(orderOf(each)))) {
-          if (isHandled(one) && !causes.has(thrown.get(orderOf(one)))) continue;
+        for (const one of list.filter((each) => !each.isOuter && wasReceived(received, each))) {
+          if (isHandled(one) && !repeated.has(orderOf(one))) continue;
           list.splice(list.indexOf(one), 1);
           if (list === saved) toForget.push(orderOf(one));
           repeats.set(one.stored, Math.min(one.repeat - 1, repeats.get(one.stored) ?? 0));
@@ -151,17 +160,13 @@ export function failuresOf(
         }
       }
     },
-    /**
-     * Records an error that an operation throws. With `origin`, it is a new failure, to be stored.
-     */
+    /** Records a new failure, to be stored. */
     add(
       { stored: call, name }: Operation,
       position: Position,
+      origin: Origin,
       error: unknown,
-      origin?: Origin,
     ): void {
-      thrown.set(position.order, error);
-      if (origin === undefined) return;
       const repeat = repeats.get(call) ?? 0;
       // The error is copied now, before the handler can edit it.
       const copy = copyError(error, classes());
@@ -175,21 +180,21 @@ export function failuresOf(
       throw fatal(new PermanentError(`${limit}: repeat the work inside one step, or use retries`));
     },
     /**
-     * Forgets the failures that caused the handler's `error`, so that their operations run again. A
+     * Forgets the failures whose operations run again after the handler's error. A
      * rate limit does not end the round, so it also forgets the failures without a later success.
      */
-    forget(error: unknown, isRateLimit: boolean): Promise<void> {
-      const causes = causesOf(error);
-      const isCause = (order: number): boolean =>
-        thrown.has(order) && causes.has(thrown.get(order));
+    forget(received: Received, thrown: Thrown, isRateLimit: boolean): Promise<void> {
       for (const { stored: call, origin } of isRateLimit ? [...saved, ...unsaved] : [])
         if (origin) addOvertaker({ ...origin, call });
       for (const one of isRateLimit ? [...saved, ...unsaved] : []) resetTries(one.stored);
       unsaved.length = 0;
       const unhandled = isRateLimit ? saved.filter((one) => !isHandled(one)).map(orderOf) : [];
-      const handled = [...thrown.keys()].filter((order) => journal.isFollowed(order, true));
-      toForget.push(...unhandled, ...handled.filter(isCause));
+      const repeated = [...failuresToRepeat(received, thrown)];
+      toForget.push(...unhandled, ...repeated.filter((order) => journal.isFollowed(order, true)));
       return save();
     },
   };
 }
+
+const wasReceived = (received: Received, failure: Failure): boolean =>
+  received.some(({ order }) => order === orderOf(failure));

@@ -6,7 +6,7 @@ import type { Instant } from "@mesh/input";
 import { isCurrentRound } from "@mesh/jobs/internal";
 import type { Position } from "../../model/journal-entries.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
-import { realTimers } from "../../model/real-timers.ts";
+import { afterMicrotasks, nextIteration, realTimers } from "../../model/real-timers.ts";
 import { NO_TIMEOUT } from "../../model/waits.ts";
 import { SNOOZE } from "../execution/errors.ts";
 import { stateOf, type Unmet } from "../execution/execution.ts";
@@ -23,15 +23,17 @@ import {
 import type { Journal } from "./journal.ts";
 import { type Condition, DROPPED, type Met } from "./operation.ts";
 import type { Node } from "./promise-graph.ts";
+import { ignoreIfUnhandled } from "./rejections.ts";
 import { hasLostRace, isOvertaken } from "./replay.ts";
 import {
+  haltOf,
+  isAwaited,
   type Loop,
   type PendingOperation,
   pendingOf,
   type StepsState,
   workingOf,
 } from "./state.ts";
-import { afterMicrotasks, MAX_UNWINDING_MS, markHandled, nextIteration } from "./unwinding.ts";
 
 /**
  * How long a pending promise outside any step may delay suspending the Job, and so keep its slot:
@@ -97,6 +99,8 @@ async function pump(state: StepsState): Promise<void> {
     await new Promise<void>((resolve) => {
       loop.wake = resolve;
       timer = realTimers.setTimeout(resolve, delayMs);
+      // An aborted handler may never end, and must not keep the process alive.
+      if (state.outcomes.signal?.aborted) timer.unref();
     });
     realTimers.clearTimeout(timer);
   }
@@ -121,12 +125,7 @@ async function advance(state: StepsState): Promise<boolean> {
   if (next?.handOver && !isEarly(state, next)) handOver(state, next);
   if (ending.length > 0) return next === undefined || next.handOver !== undefined;
   if (state.phase === "closed") return false;
-  if (state.phase === "closing" || loop.suspendedFor) {
-    if (workingOf(state).length > 0) return false;
-    await persistWaits(state);
-    state.onIdle?.();
-    return state.phase === "running" && awaitHandlerEnd(state);
-  }
+  if (state.phase === "closing" || haltOf(state)) return windDown(state);
   const waiting = pendingOf(state, "waiting");
   if (state.phase === "running" && waiting.length === 0) return false;
   if (outcomes.signal?.aborted && waiting.length > 0) {
@@ -156,16 +155,37 @@ const hasUnreplayed = ({ outcomes: { lastOrder }, loop, phase }: StepsState): bo
   phase === "running" && loop.lastHanded < lastOrder;
 
 /**
- * Ends the execution if a suspended handler has not ended in time, for example because it caught
- * the snooze error. Returns true while it still has time.
+ * Lets the running steps of a halted or closing execution end, and then drops a handler that cannot
+ * go on. Returns whether the loop must poll.
  */
-function awaitHandlerEnd(state: StepsState): boolean {
-  if (quietMs(state) < MAX_UNWINDING_MS) return true;
-  const what = `the handler had not ended ${MAX_UNWINDING_MS / 1000} s after a wait had thrown`;
-  const fix = 'rethrow an error with the code "snoozed"';
-  if (!mayLackBranch(state)) warn(state.execution, "suspensionCaught", `${what}: ${fix}`);
-  state.endAsSnoozed();
-  return false;
+async function windDown(state: StepsState): Promise<boolean> {
+  const { loop, execution } = state;
+  const halt = haltOf(state);
+  const isBlocked = loop.suspendedFor || loop.hasHeldCall || unstartedOf(state).some(isAwaitedCall);
+  if (workingOf(state).every((item) => isStuck(state, item))) {
+    if (!halt) await persistWaits(state);
+    else if (isBlocked) state.dropHandler(halt);
+    state.onIdle?.();
+  }
+  const isRunning = state.phase === "running" && execution.dropReason === undefined;
+  return isRunning && (Boolean(isBlocked) || unstartedOf(state).length > 0);
+}
+
+const isAwaitedCall = ({ node }: PendingOperation): boolean => isAwaited(node);
+
+/** The operations that still matter, and that a halted execution leaves to the next one. */
+export const unstartedOf = (state: StepsState): readonly PendingOperation[] =>
+  wanted(state).filter((item) => item.state === "waiting" || item.state === "held");
+
+/**
+ * Whether to give up on a running step: it was abandoned long ago, or may await a function that is
+ * itself waiting. Without tracking, that looks like any slow step.
+ */
+function isStuck(state: StepsState, { node, region }: PendingOperation): boolean {
+  if (quietMs(state) > MAX_ABANDONED_MS && (useOf(node) === "dropped" || !node.graph.isComplete))
+    return true;
+  if (region === undefined || awaitsOperation(region) !== "unknown") return false;
+  return [...region.blockers.values()].some((since) => realTimers.now() - since > PLAIN_MS.awaited);
 }
 
 function nextOutcomes(state: StepsState): readonly PendingOperation[] {
@@ -184,7 +204,7 @@ function nextOutcomes(state: StepsState): readonly PendingOperation[] {
 function isEarly(state: StepsState, { isReplayed, position }: PendingOperation): boolean {
   const { loop, outcomes, watcher } = state;
   const { order, timing } = position as Position;
-  if (!isReplayed || !timing || loop.interrupted || state.phase !== "running") return false;
+  if (!isReplayed || !timing || loop.halt || state.phase !== "running") return false;
   const lacksEarlier = [...outcomes.unissued].some(
     (one) => one.order < order && one.order > loop.lastHanded,
   );
@@ -223,7 +243,7 @@ export function noteReaction({ loop }: StepsState): void {
 /** The pending operations whose outcomes still matter, which excludes the losers of races. */
 function wanted(state: StepsState): readonly PendingOperation[] {
   const operations = pendingOf(state).filter(({ node }) => useOf(node) !== "dropped");
-  if (state.phase !== "returned") return operations;
+  if (state.phase === "running") return operations;
   // After the handler returns, its pending delays and children still keep the Job from finishing,
   // unless they may belong to a function whose `Promise.all` has rejected.
   return hasLostBranch(state.watcher.graph)
@@ -340,14 +360,6 @@ async function persistWaits(state: StepsState): Promise<void> {
 }
 
 function suspendIfIdle(state: StepsState): void {
-  // A running step does not prevent suspension if it was abandoned long ago, or has long awaited an
-  // unknown promise, which may belong to a function that is itself waiting.
-  const isLong = (since: number): boolean => realTimers.now() - since > PLAIN_MS.awaited;
-  const isStuck = ({ node, region }: PendingOperation): boolean =>
-    (quietMs(state) > MAX_ABANDONED_MS && useOf(node) === "dropped") ||
-    (region !== undefined &&
-      awaitsOperation(region) === "unknown" &&
-      [...region.blockers.values()].some(isLong));
   const all = wanted(state);
   // Do not suspend for a `receive` that nothing awaits yet: its outcome depends on when the message
   // is sent, not on when it is read.
@@ -356,43 +368,36 @@ function suspendIfIdle(state: StepsState): void {
       own === "waiting" && (operation.kind !== "message" || useOf(node) !== "unused"),
   );
   const unmet = waits.flatMap((item) => state.loop.unmet.get(item) ?? []);
-  if (state.phase === "returned" && !all.some(({ operation }) => operation.mayWait))
-    state.onIdle?.();
+  if (state.phase === "returned" && !all.some(isWait)) state.onIdle?.();
   if (waits.length === 0 || unmet.length < waits.length) return;
   if (state.phase === "running" && waits.every(({ node }) => useOf(node) === "unused")) return;
-  // Do not suspend an aborted execution: the next iteration throws the abort reason from its waits.
+  // An aborted execution is not suspended: the next iteration halts it, or throws from its waits.
   if (state.outcomes.signal?.aborted) return;
-  if (workingOf(state).every(isStuck) && !isInPlainAwait(state)) suspend(state, unmet);
+  if (workingOf(state).every((item) => isStuck(state, item)) && !isInPlainAwait(state))
+    suspend(state, unmet);
 }
+
+export const isWait = (item: PendingOperation): boolean =>
+  item.operation.mayWait || item.state === "waiting";
 
 /** Without `unmet`, the handler runs again at once, and is watched from its first line. */
 export function suspend(state: StepsState, unmet?: readonly Unmet[]): false {
+  if (state.loop.halt) return false;
   const atOnce = { until: state.execution.runtime.store.now(), reason: NOT_WATCHED };
-  state.loop.suspendedFor = !unmet || mayLackBranch(state) ? [atOnce] : unmet;
-  interruptAll(state);
+  // A step that has returned a snooze must not run again at once.
+  const mayLack = mayLackBranch(state) && !unmet?.every(({ isCounted }) => isCounted);
+  state.loop.suspendedFor = !unmet || mayLack ? [atOnce] : unmet;
+  state.loop.halt = SNOOZE;
+  changed(state);
   return false;
 }
 
 /** Fails the attempt with this error, whatever the handler catches. No further operation starts. */
 export function fail(state: StepsState, error: unknown): void {
+  ignoreIfUnhandled(error);
   if (state.phase === "closed") return;
   state.outcomes.late ??= { error, mayBeCaught: false };
-  state.outcomes.rejections.add(error);
-  interruptAll(state);
-}
-
-/**
- * Throws the snooze error from each waiting operation, so that the handler's `finally` blocks run.
- */
-export function interruptAll(state: StepsState): void {
-  state.loop.interrupted ??= new Map(
-    pendingOf(state, "running").map((item) => [
-      item,
-      item.region ? awaitsOperation(item.region) : "no",
-    ]),
-  );
-  markHandled(state.watcher.graph);
-  for (const item of pendingOf(state, "waiting")) throwFrom(state, item, SNOOZE);
+  state.loop.halt ??= error;
   changed(state);
 }
 

@@ -3,31 +3,27 @@
 import { quote } from "@mesh/input";
 import { roundOf } from "@mesh/jobs/internal";
 import { isPermanentError, PermanentError } from "../../errors/errors.ts";
-import {
-  asMeshStep,
-  asMeshTimedStep,
-  isInHandler,
-  isInStep,
-  isInTimedStep,
-} from "../../model/handler-frame.ts";
+import { asMeshStep, asMeshTimedStep, isInTimedStep } from "../../model/handler-frame.ts";
 import type { Position, StoredOperation } from "../../model/journal-entries.ts";
 import { inRegion, unseen } from "../../model/neutral-context.ts";
-import { realTimers } from "../../model/real-timers.ts";
-import { isFatal, SNOOZE } from "../execution/errors.ts";
-import { type Execution, signalOf, stateOf, type Unmet } from "../execution/execution.ts";
+import { nextIteration, realTimers } from "../../model/real-timers.ts";
+import { isInMiddleware, rejectAtDrop } from "../execution/drop.ts";
+import { isFatal, isLeaseLost, SNOOZE } from "../execution/errors.ts";
+import { signalOf, stateOf } from "../execution/execution.ts";
+import { currentTime } from "../execution/outage.ts";
 import { rateLimitOf } from "../execution/rate-limit.ts";
-import { isInLoser, isRace, operationsIn, plainAwaitsIn, racesOf, useOf } from "./awaits.ts";
+import {
+  hasLostBranch,
+  isInLoser,
+  isRace,
+  operationsIn,
+  plainAwaitsIn,
+  racesOf,
+  useOf,
+} from "./awaits.ts";
 import { type Failures, failuresOf } from "./failures.ts";
 import { type Journal, loadJournal, operationJournalOf } from "./journal.ts";
-import {
-  afterNextPoll,
-  changed,
-  fail,
-  MAX_ABANDONED_MS,
-  noteReaction,
-  suspend,
-  throwFrom,
-} from "./loop.ts";
+import { afterNextPoll, changed, fail, noteReaction, suspend } from "./loop.ts";
 import {
   type Condition,
   type Operation,
@@ -35,9 +31,13 @@ import {
   RANK,
   type Ready,
 } from "./operation.ts";
-import { newNode, newRegion, type Region } from "./promise-graph.ts";
+import { newRegion, type Region, stepRegions } from "./promise-graph.ts";
+import { handled, ignoreIfUnhandled } from "./rejections.ts";
 import { detourOf, isOvertaken, originOf } from "./replay.ts";
 import {
+  callersOf,
+  haltOf,
+  hasFailed,
   isStopping,
   mayNeedHooks,
   type PendingOperation,
@@ -45,29 +45,27 @@ import {
   type StepsState,
   workingOf,
 } from "./state.ts";
-import { followUnwinding, handled, isUnwinding, markHandled, nextIteration } from "./unwinding.ts";
 
 type Settle = readonly [resolve: (value: unknown) => void, reject: (error: unknown) => void];
 
 /** Starts an operation, and returns the promise that the handler awaits. */
-export function begin(state: StepsState, operation: Operation): Promise<unknown> {
+export function begin(
+  state: StepsState,
+  operation: Operation,
+  callers: readonly Region[],
+): Promise<unknown> {
   const { outcomes, watcher } = state;
   const { pending, issued } = outcomes;
   const step = `the step ${quote(operation.stored)}`;
-  const steps = pendingOf(state, "running").flatMap(({ region }) => region ?? []);
-  const region = watcher.currentRegion();
-  const isNested = region?.isStep ?? (steps.length > 0 && isInStep());
-  // A step that succeeded now would count as the handling of every error before it.
-  if (state.phase === "closed" || (state.phase === "closing" && !isNested)) {
-    if (!state.hasReturned) throw new Error(`${step} did not start: its attempt has ended`);
-    throw new PermanentError(`${step} was called after the handler had returned: await it`);
-  }
+  const isNested = callers.length > 0;
   // A wait would end the function and its timer, and a step could outlast the timeout.
-  if (outcomes.hasTimedStep && (region?.hasTimeout ?? isInTimedStep())) {
+  if (
+    outcomes.hasTimedStep &&
+    ((callers.length === 1 && callers[0]?.hasTimeout) || isInTimedStep())
+  ) {
     const fix = "move it out of that step, or give the timeout to the inner call";
     throw new PermanentError(`${step} is inside a step with timeoutSeconds: ${fix}`);
   }
-  const callers = !isNested ? [] : region?.isStep ? [region] : steps;
   const earlier = issued.get(operation.stored);
   if (earlier) {
     // The retry of a step issues the operations of its earlier try again.
@@ -81,18 +79,10 @@ export function begin(state: StepsState, operation: Operation): Promise<unknown>
     throw new PermanentError(`${step} is used twice: give each step its own name, or a key`);
   }
   if (state.execution.completing) throw new Error(`${step} follows complete: move it before`);
-  let settle: Settle;
-  const executor = (...functions: Settle): void => {
-    settle = functions;
-  };
-  const promise = handled(unseen(() => new Promise(executor)));
-  if (operation.mayWait && watcher.open()) {
-    // Promise tracking starts only now. A step that is already running may contain this wait, or
-    // await a function that does, so mark each as possibly blocked.
-    const graceMs = !isNested && isInHandler() ? MAX_ABANDONED_MS : 0;
-    const since = isNested && steps.length === 1 ? -Infinity : realTimers.now() + graceMs;
-    for (const { blockers } of steps) blockers.set(newNode("await", watcher.graph), since);
-  }
+  const { promise, resolve, reject } = unseen(() => Promise.withResolvers());
+  void handled(promise);
+  if (isInMiddleware()) rejectAtDrop(state.execution, reject);
+  if (operation.mayWait) watcher.open();
   const node = watcher.add(operation, promise);
   const [origin, index] = [originOf(state, isNested), outcomes.count++];
   const item: PendingOperation = {
@@ -109,8 +99,31 @@ export function begin(state: StepsState, operation: Operation): Promise<unknown>
   pending.set(operation, item);
   issued.set(operation.stored, { item, promise });
   // Clear only the promise-tracking region, so that a step keeps the caller's `AsyncLocalStorage`.
-  void inRegion(undefined, () => perform(state, item, settle));
+  void inRegion(undefined, () => perform(state, item, [resolve, reject]));
   return promise;
+}
+
+/** The result of a call that comes after the handler's end, or while its execution is halted. */
+export function holdCall(state: StepsState, name?: string): Promise<never> {
+  const { execution, watcher, loop, outcomes } = state;
+  const { promise, reject } = unseen(() => Promise.withResolvers<never>());
+  const node = watcher.add(undefined, promise);
+  const [caller, other] = callersOf(state);
+  if (caller && !other) caller.isHeld = true;
+  const reason = execution.dropReason ?? haltOf(state);
+  const isLeftBehind = isInLoser(node) || hasLostBranch(watcher.graph);
+  if (reason && isInMiddleware()) reject(reason);
+  else if (state.phase === "closing" && state.hasReturned && !reason && !isLeftBehind) {
+    // This error fails the Job, unless a race that has settled ignores it.
+    const when = "was called after the handler had returned";
+    const error = new PermanentError(`the step ${quote(name)} ${when}: await it`);
+    outcomes.rejections.add(error);
+    reject(error);
+    return promise;
+  }
+  loop.hasHeldCall = true;
+  changed(state);
+  return handled(promise);
 }
 
 async function perform(
@@ -118,54 +131,61 @@ async function perform(
   item: PendingOperation,
   [resolve, reject]: Settle,
 ): Promise<void> {
-  const { outcomes, loop } = state;
+  const { outcomes } = state;
   const { operation } = item;
+  /** Notes that the outcome is handed over, and returns whether the handler still takes it. */
+  const receive = (failure?: { readonly error: unknown }): boolean => {
+    outcomes.pending.delete(operation);
+    const [{ kind, name }, { order }] = [operation, item.position as Position];
+    outcomes.received.push({ ...item.origin, kind, name, order, failure });
+    return state.execution.dropReason === undefined;
+  };
   try {
     const value = await resultOf(state, item);
-    item.handOver = () => {
-      outcomes.pending.delete(operation);
-      resolve(value);
-    };
+    item.handOver = () => void (receive() && resolve(value));
   } catch (error) {
-    if (error === SNOOZE && isSnoozeAWait(state, item)) {
-      const unmet = takeSnooze(state.execution);
-      await untilMet(state, item, { since: 0, check: async () => unmet });
-    }
-    const wasNotStored =
-      item.position !== undefined && !item.isReplayed && operation.kind === "step";
+    if (error === SNOOZE) await awaitSnooze(state, item);
+    if (isStopping(state) && !item.isReplayed) await hold(state, item);
+    const isAborted = outcomes.signal?.aborted === true;
+    const hasRun = item.position !== undefined && operation.kind === "step";
     // A handler that caught the error of a step that has succeeded would take the wrong branch.
-    if (isFatal(error) || wasNotStored) fail(state, error);
-    const isCutShort = loop.interrupted !== undefined || outcomes.signal?.aborted;
-    // A step can outlast the handler's suspension. The next execution then gets its error.
-    const isForReplay = loop.suspendedFor && loop.interrupted?.get(item) === "no";
-    const isOwn =
-      item.position === undefined &&
-      error !== SNOOZE &&
-      (isForReplay ? !outcomes.signal?.aborted : !isCutShort);
+    const isFinal = isFatal(error) || (hasRun && !item.isReplayed);
+    if (isFinal) fail(state, error);
+    // Nothing has failed that the handler could handle if a replay is refused, or the lease is lost.
+    if (isFatal(error) && !isAborted && (!hasRun || isLeaseLost(error))) await hold(state, item);
+    const isOwn = item.position === undefined && !isAborted && !hasFailed(state);
     const position = end(state, item);
-    outcomes.hasSnoozed ||= error === SNOOZE;
-    const isUnawaited =
-      state.phase === "returned"
-        ? useOf(item.node) === "unused"
-        : state.phase !== "running" && !isForReplay;
-    const joins = [...item.node.users].map(({ into }) => into);
-    const hasLost = joins.length > 0 && joins.every((into) => into?.isSettled && isRace(into));
-    if (isUnawaited && !hasLost && isPermanentError(error) && !hasGotSuspension(state, item))
-      outcomes.late ??= { error, mayBeCaught: joins.includes(undefined) };
-    if (isStopping(state) && !item.isReplayed && useOf(item.node) !== "dropped")
-      outcomes.isStopped = true;
+    if (isPermanentError(error)) noteIfUnawaited(state, item, error);
     item.handOver = () => {
-      outcomes.pending.delete(operation);
       // The handler may try a failed step again.
       outcomes.issued.delete(operation.stored);
-      outcomes.failures?.add(operation, position, error, isOwn ? item.origin : undefined);
-      if (!isCutShort && state.phase !== "closed") outcomes.rejections.add(error, item.node);
-      const isMarked = state.watcher.graph.isComplete && !outcomes.signal?.aborted;
-      if (isCutShort ? !isMarked : state.phase === "closed") followUnwinding();
+      if (isOwn) outcomes.failures?.add(operation, position, item.origin, error);
+      if (!receive({ error })) return;
+      if (isAborted || isFinal || state.phase === "closed") ignoreIfUnhandled(error);
+      else outcomes.rejections.add(error, item.node);
       reject(error);
     };
   }
   changed(state);
+}
+
+/** Keeps a `PermanentError` that comes too late for the handler, so that it fails the Job. */
+function noteIfUnawaited(state: StepsState, { node }: PendingOperation, error: unknown): void {
+  const isUnawaited =
+    state.phase === "returned"
+      ? useOf(node) === "unused"
+      : state.phase !== "running" && !state.loop.suspendedFor;
+  const joins = [...node.users].map(({ into }) => into);
+  const hasLost = joins.length > 0 && joins.every((into) => into?.isSettled && isRace(into));
+  if (isUnawaited && !hasLost)
+    state.outcomes.late ??= { error, mayBeCaught: joins.includes(undefined) };
+}
+
+/** Leaves the operation without an outcome in this execution. */
+function hold(state: StepsState, item: PendingOperation): Promise<never> {
+  item.state = "held";
+  changed(state);
+  return new Promise(() => {});
 }
 
 async function resultOf(state: StepsState, item: PendingOperation): Promise<unknown> {
@@ -216,11 +236,12 @@ async function runWhenReady(
   found: Ready | Condition,
 ): Promise<unknown> {
   const [{ outcomes }, { operation }] = [state, item];
-  const isHeld = mayBeInLoser(state, item) || (state.loop.suspendedFor && !item.origin.isNested);
-  const held = "run" in found && isHeld ? whenAwaited(found) : found;
+  const held = "run" in found && mayBeInLoser(state, item) ? whenAwaited(found) : found;
   const ready = "check" in held ? await untilMet(state, item, held) : held;
-  if (item.condition && !state.loop.interrupted) await saveFailures(state);
-  if (isFatal(outcomes.late?.error)) throw outcomes.late?.error;
+  if (item.condition && !state.loop.halt) await saveFailures(state);
+  // An operation that has its position already, or that a running step needs, still ends.
+  const mayEnd = item.position !== undefined || (item.origin.isNested && !hasFailed(state));
+  if (state.loop.halt && !mayEnd) return hold(state, item);
   if (mustHandOver(state, item))
     return (await untilMet(state, item, handOverOf(state))).run(controlOf(state, item));
   outcomes.signal?.throwIfAborted();
@@ -269,16 +290,15 @@ const whenAwaited = ({ run }: Ready): Condition => ({
 });
 
 /**
- * Whether to leave this step to another worker, because this one drains. A handler without a
- * finished step continues here, because the other worker would repeat all its work.
+ * Whether to leave this step to another worker, because this one's drain ends soon. A handler
+ * without a finished step continues here, because the other worker would repeat all its work.
  */
 const mustHandOver = ({ execution, loop, phase }: StepsState, item: PendingOperation): boolean =>
-  execution.worker.isStopped &&
+  execution.worker.isHandingOver() &&
   loop.last !== undefined &&
   item.operation.kind === "step" &&
   !item.origin.isNested &&
-  phase === "running" &&
-  !loop.interrupted;
+  phase === "running";
 
 /**
  * Holds a new step while the worker drains, because it might not end in time. Once the running
@@ -319,27 +339,23 @@ async function saveFailures(state: StepsState): Promise<void> {
  */
 function watchAbort({ execution, watcher }: StepsState): AbortSignal {
   const signal = signalOf(execution);
-  signal.addEventListener("abort", () => {
-    markHandled(watcher.graph);
-    watcher.close();
-  });
+  signal.addEventListener("abort", () => watcher.close());
   return signal;
 }
 
-/**
- * Whether a step that returned a snooze is treated as a wait, so that it interrupts no other
- * operation. That is so if it has lost a race, or other waits are pending.
- */
-function isSnoozeAWait(state: StepsState, item: PendingOperation): boolean {
-  if (state.loop.interrupted) return false;
-  const hasOthers = pendingOf(state).some((other) => other !== item && other.operation.mayWait);
-  return useOf(item.node) === "dropped" || (hasOthers && state.phase === "running");
-}
-
-/** Cancels the snooze that a step has returned, and returns it as a time to wait for instead. */
-function takeSnooze({ snooze, runtime }: Execution): Unmet {
-  if (snooze !== undefined) snooze.status = "taken";
-  return snooze ?? { until: runtime.store.now() };
+/** Turns the snooze that a step has returned into a wait, which lasts for the whole execution. */
+async function awaitSnooze(state: StepsState, item: PendingOperation): Promise<never> {
+  const { execution } = state;
+  const { snooze } = execution;
+  const wasStale = snooze?.status === "stale";
+  // The loop begins no wait once the handler has ended, so the snooze then stays the Job's own.
+  const isTooLate = state.phase === "closing" || state.loop.halt;
+  if (snooze === undefined || (isTooLate && useOf(item.node) !== "dropped"))
+    return hold(state, item);
+  snooze.status = "taken";
+  const now = await currentTime(execution).catch(() => execution.runtime.store.now());
+  if (wasStale) snooze.until = now + snooze.delayMs;
+  return untilMet(state, item, { since: 0, check: async () => snooze }) as Promise<never>;
 }
 
 function untilMet(state: StepsState, item: PendingOperation, condition: Condition): Promise<Ready> {
@@ -350,7 +366,6 @@ function untilMet(state: StepsState, item: PendingOperation, condition: Conditio
       if (isCertain) controlOf(state, item).end();
       resolve(ready);
     };
-    if (state.loop.interrupted || state.phase === "closed") throwFrom(state, item, SNOOZE);
     changed(state);
   });
 }
@@ -358,25 +373,23 @@ function untilMet(state: StepsState, item: PendingOperation, condition: Conditio
 function controlOf(state: StepsState, item: PendingOperation): OperationControl {
   return {
     end: () => end(state, item),
-    async enter(body, timeout) {
+    enter(body, timeout) {
       const region = newRegion(state.watcher.graph, true);
       item.region = region;
       if (timeout) [region.hasTimeout, state.outcomes.hasTimedStep] = [true, true];
       const frame = timeout ? asMeshTimedStep : asMeshStep;
-      const running = state.watcher.enter(() => frame(body), region);
-      const value = await (timeout ? untilAborted(running, timeout) : running);
-      // If the step caught the snooze error of a wait, its return value must not be stored as a
-      // result.
-      return hasGotSuspension(state, item) ? SNOOZE : value;
+      const running = stepRegions.run(region, () => state.watcher.enter(() => frame(body), region));
+      return timeout ? untilAborted(running, timeout) : running;
     },
     isOwnFailure: (error) =>
       error !== SNOOZE &&
-      !(isFatal(error) || rateLimitOf(error) || hasGotSuspension(state, item)) &&
+      !(isFatal(error) || rateLimitOf(error)) &&
       !state.outcomes.signal?.aborted &&
       !state.execution.completing,
     retry(error, condition) {
       (item.region as Region).isRetried = true;
-      state.outcomes.failures?.forgetNested(error);
+      const timing = state.loop.isReacting ? "prompt" : "later";
+      state.outcomes.failures?.forgetNested(state.outcomes.received, { error, timing });
       return runWhenReady(state, item, condition);
     },
   };
@@ -388,11 +401,6 @@ function untilAborted(running: Promise<unknown>, signal: AbortSignal): Promise<u
     running.then(resolve, reject);
     signal.addEventListener("abort", () => reject(signal.reason));
   });
-}
-
-function hasGotSuspension({ loop }: StepsState, item: PendingOperation): boolean {
-  const awaitedOperation = loop.interrupted?.get(item);
-  return awaitedOperation === "yes" || (awaitedOperation === "unknown" && isUnwinding());
 }
 
 /**

@@ -3,6 +3,7 @@
 // promise is one that no operation settles, such as a timer or a query. See
 // docs/internals/waits.md.
 
+import { AsyncLocalStorage } from "node:async_hooks";
 import { realTimers } from "../../model/real-timers.ts";
 import type { Operation } from "./operation.ts";
 
@@ -55,6 +56,8 @@ export interface Region {
   /** Set for the try of a step that has a timeout, and for one that has failed and is retried. */
   hasTimeout?: boolean;
   isRetried?: boolean;
+  /** Set for a step that has made a call after the execution was halted, and so cannot end. */
+  isHeld?: boolean;
   /** For a step: its pending awaits of promises from outside the step, each with its start time. */
   readonly blockers: Map<Node, number>;
 }
@@ -86,10 +89,13 @@ export interface Watcher {
    * true if tracking was off until now.
    */
   open(): boolean;
-  /** Adds the promise of an operation, which the running code has just issued. */
-  add(operation: Operation, promise: Promise<unknown>): Node;
+  /** Adds the promise of an operation that the running code has just issued, or of a held call. */
+  add(operation: Operation | undefined, promise: Promise<unknown>): Node;
   close(): void;
 }
+
+/** The step whose function has started the running code. It is known without hooks too. */
+export const stepRegions = /* @__PURE__ */ new AsyncLocalStorage<Region>();
 
 /** Shared by the regions outside steps, of which every execution has two. It stays empty. */
 const NO_BLOCKERS: Region["blockers"] = /* @__PURE__ */ new Map();

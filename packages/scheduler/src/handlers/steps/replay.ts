@@ -68,7 +68,7 @@ export function originOf(state: StepsState, isNested: boolean): Origin {
  */
 export function isOvertaken(state: StepsState, item: PendingOperation): boolean | Error {
   const { outcomes, loop, watcher } = state;
-  if (loop.interrupted || state.phase !== "running") return false;
+  if (loop.halt || state.phase !== "running") return false;
   for (const stored of outcomes.unissued) {
     const { overtook } = stored;
     const rival = overtook && outcomes.indexes.get(overtook.call);

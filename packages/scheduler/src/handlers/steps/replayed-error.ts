@@ -10,7 +10,7 @@ import {
   StoreError,
 } from "../../errors/errors.ts";
 import { fieldOf, headlineOf } from "../../errors/thrown.ts";
-import { type ErrorClass, onInstanceTest } from "../../model/instance-tests.ts";
+import { type ErrorClass, holdInstanceTests, onInstanceTest } from "../../model/instance-tests.ts";
 
 /** JSON. An array is a value with its type; a field is its key, value and enumerability. */
 export type Encoded =
@@ -92,11 +92,22 @@ export function copyError(thrown: unknown, classes: ErrorClasses): Encoded {
   return ["instance", "", [["message", headlineOf(thrown).message.slice(0, 1_000), false]]];
 }
 
-/** Stands for an error that format 8 did not copy. `reason` may name its class. */
-export function missingError(reason = ""): Encoded {
+/**
+ * Stands for an error that format 8 did not copy, so any value of a field would be a guess.
+ * `reason` may name its class.
+ */
+export function missingError(reason: string, decoding: Decoding): unknown {
   const name = /the class (\S+):/.exec(reason)?.[1];
-  const fields: readonly Field[] = [["message", "the error of this step was not stored", false]];
-  return name ? ["instance", "", fields, [name, []]] : ["instance", "", fields];
+  const copy = decodeError(
+    name ? ["instance", "", [], [name, []]] : ["instance", "", []],
+    decoding,
+  );
+  const text = "its error was not stored: call retry(id, { force: true }) to run the step again";
+  const refuse = (): never => decoding.onFlaw({ text, isCertain: true }) as never;
+  // `await` reads `then`, and Mesh tests an error for the symbols of its own classes.
+  const get = (_: object, key: PropertyKey): unknown =>
+    key === "then" || typeof key === "symbol" ? undefined : refuse();
+  return new Proxy(copy as object, { get, has: refuse, ownKeys: refuse });
 }
 
 /** The name of the thrown value's class, if that cannot be replayed. */
@@ -189,14 +200,19 @@ function isPrivate(field: string, value: unknown): boolean {
   return isPrivateField(field.replace(/^_+/, ""), value);
 }
 
-/** No constructor of the caller's is run. `onFlaw` is called when the handler meets a `Flaw`. */
-export function decodeError(
-  encoded: Encoded,
-  classes: ErrorClasses,
-  onFlaw: (flaw: Flaw) => void,
-): unknown {
+interface Decoding {
+  readonly classes: ErrorClasses;
+  /** Called when the handler meets a `Flaw`. */
+  readonly onFlaw: (flaw: Flaw) => void;
+  /** `instanceof` is observed until `releaseInstanceTests` is called with this. */
+  readonly holder: object;
+}
+
+/** No constructor of the caller's is run. */
+export function decodeError(encoded: Encoded, decoding: Decoding): unknown {
   if (typeof encoded !== "object" || encoded === null) return encoded;
-  const decode = (item: Encoded): unknown => decodeError(item, classes, onFlaw);
+  const { onFlaw } = decoding;
+  const decode = (item: Encoded): unknown => decodeError(item, decoding);
   const reportOmitted = (field: string): void =>
     onFlaw({ text: `its stored error omits ${field}, which may be a credential: do not read it` });
   switch (encoded[0]) {
@@ -225,7 +241,7 @@ export function decodeError(
       return Object.defineProperty(map, "get", { value: get, writable: true, configurable: true });
     }
     case "instance": {
-      const instance = emptyInstance(encoded, classes, onFlaw);
+      const instance = emptyInstance(encoded, decoding);
       const define = (
         name: PropertyKey,
         value: unknown,
@@ -265,8 +281,7 @@ const hasOmission = (value: unknown): boolean =>
 /** An instance of the stored class, or of a stand-in with its name that sees `instanceof`. */
 function emptyInstance(
   [, name, fields, lost]: Extract<Encoded, readonly ["instance", ...unknown[]]>,
-  classes: ErrorClasses,
-  onFlaw: (flaw: Flaw) => void,
+  { classes, onFlaw, holder }: Decoding,
 ): object {
   const [lostName = name.replace("listed ", ""), , bases = [], isUnseen] = lost ?? [];
   // A class may have been listed since, to repair a Job that failed for its lack.
@@ -292,6 +307,7 @@ function emptyInstance(
   // Each `instanceof` asks the prototype for the next.
   const trap = { getPrototypeOf: suspecting(type.prototype) };
   Object.setPrototypeOf(instance, isUnseen ? new Proxy(prototype, trap) : prototype);
+  holdInstanceTests(holder);
   onInstanceTest(instance, (tested) => {
     if (![...classes.values()].includes(tested))
       onFlaw({ text, isCertain: [lostName, ...bases].includes(tested.name) });

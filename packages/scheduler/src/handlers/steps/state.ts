@@ -1,12 +1,14 @@
 // The state of the operations in one execution of a handler. Each part names the file that owns it.
 
+import { isInStep } from "../../model/handler-frame.ts";
 import type { Origin, Position, StoredOperation } from "../../model/journal-entries.ts";
-import type { Execution, Unmet } from "../execution/execution.ts";
-import { awaitsOperation } from "./awaits.ts";
+import type { ReceivedOutcome } from "../../model/received-outcomes.ts";
+import { type Execution, isInterruption, type Unmet } from "../execution/execution.ts";
+import { awaitsOperation, useOf } from "./awaits.ts";
 import type { Failures } from "./failures.ts";
 import type { Journal } from "./journal.ts";
 import type { Condition, Operation, Ready } from "./operation.ts";
-import type { Node, Region, Watcher } from "./promise-graph.ts";
+import { type Node, type Region, stepRegions, type Watcher } from "./promise-graph.ts";
 import type { Rejections } from "./rejections.ts";
 
 /** An operation whose outcome the handler does not have yet. Owned by `perform.ts`. */
@@ -18,8 +20,11 @@ export interface PendingOperation {
   readonly index: number;
   /** The real time at which the operation was issued. */
   readonly issuedAt: number;
-  /** `opening` while the journal is read, and `ending` once the outcome is certain. */
-  state: "opening" | "waiting" | "running" | "ending";
+  /**
+   * `opening` while the journal is read, `ending` once the outcome is certain, and `held` if it
+   * gets none in this execution.
+   */
+  state: "opening" | "waiting" | "running" | "ending" | "held";
   condition?: Condition;
   /**
    * Starts a waiting operation. With `isCertain`, its outcome gets its position in the order at
@@ -51,6 +56,7 @@ export interface Outcomes {
   /** The stored operations outside any step that this execution has not issued yet. */
   readonly unissued: Set<StoredOperation>;
   readonly rejections: Rejections;
+  readonly received: ReceivedOutcome[];
   count: number;
   hasTimedStep?: boolean;
   loading?: Promise<Journal>;
@@ -64,13 +70,10 @@ export interface Outcomes {
   /** The highest sequence number of any outcome, and of one that an earlier execution stored. */
   lastOrder: number;
   storedOrder: number;
-  hasSnoozed?: boolean;
   /**
    * The first `fatal` error, or `PermanentError` of an operation that the handler did not wait for.
    */
   late?: { readonly error: unknown; readonly mayBeCaught: boolean };
-  /** Whether an operation has failed because the worker stops. */
-  isStopped?: boolean;
 }
 
 /** The state of the loop that hands outcomes to the handler. Owned by `loop.ts`. */
@@ -96,11 +99,10 @@ export interface Loop {
   hasWaitedInFull?: boolean;
   /** What the Job waits for, once the handler is suspended. */
   suspendedFor?: readonly Unmet[];
-  /**
-   * Set once the waits have thrown the snooze error. Maps each running step to whether it was
-   * awaiting another operation at that moment.
-   */
-  interrupted?: Map<PendingOperation, ReturnType<typeof awaitsOperation>>;
+  /** Why no further operation starts: `SNOOZE` for a suspension, or the attempt's error. */
+  halt?: unknown;
+  /** Whether the handler has made a call that `holdCall` leaves pending. */
+  hasHeldCall?: boolean;
   /**
    * How late the most recent waiting operation started, counted from when its condition was met or,
    * if that is later, from when the handler first reached the operation.
@@ -121,8 +123,8 @@ export interface Loop {
  */
 export interface StepsState {
   readonly execution: Execution;
-  /** Ends the execution without waiting for its handler. */
-  endAsSnoozed(): void;
+  /** Ends the execution without its handler, whose calls stay pending. */
+  dropHandler(reason: unknown): void;
   readonly watcher: Watcher;
   readonly outcomes: Outcomes;
   readonly loop: Loop;
@@ -142,18 +144,41 @@ export const pendingOf = (
  * The operations that are doing work: neither waiting for a condition nor, as a step, for another
  * operation.
  */
-export const workingOf = (state: StepsState): readonly PendingOperation[] =>
-  pendingOf(state).filter(({ region, state: own }) =>
-    own === "running" ? !region || awaitsOperation(region) !== "yes" : own !== "waiting",
+export function workingOf(state: StepsState): readonly PendingOperation[] {
+  const all = pendingOf(state);
+  // The graph lacks what a step awaits while promises are not tracked, but its own calls are known.
+  const calling = new Set(
+    all.flatMap(({ callers, node }) => (callers.length === 1 && isAwaited(node) ? callers : [])),
   );
+  const isBlocked = (step: Region): boolean =>
+    step.isHeld || calling.has(step) || awaitsOperation(step) === "yes";
+  return all.filter(({ region, state: own }) =>
+    own === "running" ? !region || !isBlocked(region) : own === "opening" || own === "ending",
+  );
+}
 
-/**
- * Whether the execution was aborted by a shutdown or a lost lease, so another worker will resume
- * the Job.
- */
+export const isAwaited = (node: Node): boolean => !["unused", "dropped"].includes(useOf(node));
+
+/** The tries of steps whose functions may contain the running code. Empty outside any step. */
+export function callersOf(state: StepsState): readonly Region[] {
+  const steps = pendingOf(state, "running").flatMap(({ region }) => region ?? []);
+  const started = stepRegions.getStore();
+  const region = started && steps.includes(started) ? started : state.watcher.currentRegion();
+  if (region) return region.isStep ? [region] : [];
+  return steps.length > 0 && isInStep() ? steps : [];
+}
+
 export const isStopping = ({ outcomes }: StepsState): boolean =>
-  ["stopping", "leaseLost"].includes(outcomes.signal?.reason?.code);
+  isInterruption(outcomes.signal?.reason);
+
+/** Why no operation starts any more, also after a shutdown or a lost lease. */
+export const haltOf = (state: StepsState): unknown =>
+  state.loop.halt ?? (isStopping(state) ? state.outcomes.signal?.reason : undefined);
+
+/** Whether an error has halted the execution. */
+export const hasFailed = ({ loop }: StepsState): boolean =>
+  Boolean(loop.halt) && !loop.suspendedFor;
 
 /** Whether the handler is still issuing operations, on a runtime that has promise hooks. */
 export const mayNeedHooks = ({ watcher, phase, loop }: StepsState): boolean =>
-  watcher.graph.hasHooks === true && phase === "running" && !loop.interrupted;
+  watcher.graph.hasHooks === true && phase === "running" && !loop.halt;

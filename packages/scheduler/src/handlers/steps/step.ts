@@ -3,6 +3,7 @@ import { backoffLimitOf, checkUnusedDelays, shapesOfRetries } from "@mesh/jobs/i
 import { PermanentError } from "../../errors/errors.ts";
 import { decodeValue } from "../../model/encoder.ts";
 import type { StepContext, StepOptions } from "../../model/handler.ts";
+import { holdInstanceTests } from "../../model/instance-tests.ts";
 import { type Entry, operationName, withLosses } from "../../model/journal-entries.ts";
 import { decodeOutcome, encodeOutcome } from "../../model/values.ts";
 import { duration, oneStart, startAtOf } from "../../validation/durations.ts";
@@ -20,11 +21,12 @@ const MAX_STEP_BYTES = 8 * 2 ** 20;
  * The operation for `step`. It runs `body` when that is due: after a delay, and after each backoff.
  */
 export function stepOperation(
-  { execution }: StepsState,
+  state: StepsState,
   name: string,
   body: (context: StepContext) => unknown,
   options: StepOptions = {},
 ): Operation {
+  const { execution } = state;
   checkName("step", name, options);
   if (typeof body !== "function") {
     throw new PermanentError(`the step ${quote(name)} needs a function, found ${quote(body)}`);
@@ -34,11 +36,17 @@ export function stepOperation(
   const isImmediate = (delaySeconds ?? startAt) === undefined;
   const subject = `the result of the step ${quote(name)}`;
   const resultOf = ({ error, losses, origin, ...encoded }: Partial<Entry>): unknown => {
-    if (error === undefined) return decodeValue(withLosses(encoded, losses), subject);
+    const outcome = withLosses(encoded, losses);
+    if (outcome.types?.some(([, type]) => type === "Error")) holdInstanceTests(execution);
+    if (error === undefined) return decodeValue(outcome, subject);
     const what = `the step ${quote(stored)} finished, but its result was not stored`;
     const refusal = new PermanentError(`${what}: ${error}`);
     // Up to format 8 a handler could catch this, and a Job that waits may have done so.
     throw origin ? fatal(refusal) : refusal;
+  };
+  // The loser of a race can end after its Job, which has no use for its entry then.
+  const unlessFinished = (error: unknown): void => {
+    if (state.phase !== "closed" || !state.hasReturned) throw error;
   };
   return {
     kind: "step",
@@ -69,7 +77,7 @@ export function stepOperation(
         const fields = { position: control.end() };
         // After `complete`, store no step: the handler's transaction decides whether this work
         // counts.
-        if (!execution.completing) await journal.save(stored, json, fields);
+        if (!execution.completing) await journal.save(stored, json, fields).catch(unlessFinished);
         return resultOf(decodeOutcome(json));
       };
       if (tries?.next) return whenDue(tries.next, run);

@@ -130,7 +130,7 @@ export function watchWithHooks(allowance: Allowance): Watcher | undefined {
       graph.stacksLeft = MAX_STRETCH;
       node.owner = innermostOf(makersOf(this.add, CALLER_FRAMES));
       const region = currentRegion();
-      if (region) region.isDetailed ||= operation.mayWait;
+      if (region) region.isDetailed ||= operation?.mayWait === true;
       // No reset is needed here: the hooks clear this region by the operation's first microtask.
       else if (!graph.isComplete) running.region = graph.presumed;
       return node;

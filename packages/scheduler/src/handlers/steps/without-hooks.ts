@@ -2,20 +2,18 @@
 // operation detects its own use: `await` reads its `constructor`, and a combinator passes built-in
 // functions to its `then`. Which of those functions the members share tells the kind of combinator.
 
-import { AsyncLocalStorage } from "node:async_hooks";
 import { running, unseen } from "../../model/neutral-context.ts";
-import type { Combinator, Graph, Node, Region, Watcher } from "./promise-graph.ts";
-import { link, newNode, unlink } from "./promise-graph.ts";
+import type { Combinator, Graph, Node, Watcher } from "./promise-graph.ts";
+import { link, newNode, stepRegions, unlink } from "./promise-graph.ts";
 
-const steps = /* @__PURE__ */ new AsyncLocalStorage<Region>();
 const combinators = /* @__PURE__ */ new WeakMap<object, Node>();
 
 export function watchWithoutHooks(): Watcher {
   const graph: Graph = { isComplete: true, pending: new Map(), decided: [] };
   return {
     graph,
-    enter: (run, region) => (region ? steps.run(region, run) : run()),
-    currentRegion: () => steps.getStore(),
+    enter: (run) => run(),
+    currentRegion: () => stepRegions.getStore(),
     open: () => false,
     add(operation, promise) {
       const node = Object.assign(newNode("operation", graph), { operation });
@@ -33,7 +31,7 @@ function observed(promise: Promise<unknown>, node: Node): Promise<unknown> {
   const then = (...callbacks: [Callback, Callback]): Promise<unknown> =>
     unseen(() => Promise.prototype.then.apply(promise, callbacks));
   const react = (kind: "await" | "then"): Node => {
-    const reaction = newNode(kind, graph, steps.getStore());
+    const reaction = newNode(kind, graph, stepRegions.getStore());
     link(reaction, node);
     const end = (): void => unlink(reaction);
     then(end, end);

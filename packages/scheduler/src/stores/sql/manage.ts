@@ -16,7 +16,7 @@ import {
 } from "../listing.ts";
 import { INDEX_ORDER, select } from "./base/builder.ts";
 import type { SqlDatabase, SqlDialect } from "./base/dialect.ts";
-import { jobOf } from "./base/job-rows.ts";
+import { hasNote, jobOf } from "./base/job-rows.ts";
 import {
   COLUMNS_WITHOUT_ATTEMPTS,
   LISTED_COLUMNS,
@@ -243,6 +243,7 @@ function traitConditions({ table, indexedBy, strpos }: Source): Record<JobTrait,
     claimed: "lease_expires_at is not null or remote_state is not null",
     unqueued: "due_at is null",
     snoozed: `${strpos}(history, '"snoozedAt"') > 0`,
+    doubted: hasNote("doubt"),
     keyed: "coalesce(unique_key, debounce_key) is not null",
     run: "schedule_uid is not null",
     child: "parent_id is not null",

@@ -1,6 +1,5 @@
 import { FOREVER } from "@mesh/views";
 import { sumOf } from "../../model/collections.ts";
-import { REFUSALS_PREFIX } from "../../model/job-state.ts";
 import type { Columns, Statement } from "../database.ts";
 import type { RefusedJob } from "../monitor.ts";
 import {
@@ -13,7 +12,7 @@ import {
 } from "../monitor.ts";
 import { INDEX_ORDER, select } from "./base/builder.ts";
 import type { SqlDatabase, SqlDialect } from "./base/dialect.ts";
-import { WORK } from "./base/job-rows.ts";
+import { hasNote, WORK } from "./base/job-rows.ts";
 import { sameKeyAheadOf } from "./claim-statements.ts";
 import { LISTED_COLUMNS, readListed } from "./large-jobs.ts";
 
@@ -198,7 +197,7 @@ function retryStatements({ table, forEachRow, indexedBy, address, seq, census }:
     listRefused: `select refused.* from ${forEachRow(
       RETRY_WINDOW,
       `select * from ${near('i."window"', "namespace, id, work, history")}
-        where substr(history, 1, ${REFUSALS_PREFIX.length}) = '${REFUSALS_PREFIX}'`,
+        where ${hasNote("refusals")}`,
     )} refused
       ${INDEX_ORDER}`,
   };

@@ -46,6 +46,7 @@ export type Effects = ReturnType<typeof effectsOf>;
 
 export function effectsOf(program: Program, host: Host) {
   const runs: Effect[] = [];
+  const blocks: Run[] = [];
   /** The interruptions that took place, for the report of a counterexample. */
   const notes: string[] = [];
   const planned = [...program.interruptions];
@@ -119,7 +120,7 @@ export function effectsOf(program: Program, host: Host) {
 
   /** Notes a value or an error that the handler has got, and returns it. */
   const got = (value: unknown): unknown => {
-    if (value instanceof RateLimitError || value instanceof Outage) throw value;
+    if (isInterruption(value)) throw value;
     if (host.ending()) return value;
     const words = show(value).split(/[^\w./]+/);
     for (const run of runs) {
@@ -130,8 +131,31 @@ export function effectsOf(program: Program, host: Host) {
     return value;
   };
 
-  return { runs: runs as readonly Run[], notes, point, effect, got };
+  /** Records the blocks around one `await`. A replay repeats them, so equal runs count once. */
+  const guard = (name: string) => {
+    let caught: unknown;
+    const record = (label: string, value: unknown): void => {
+      const seen = show(value);
+      if (isInterruption(caught) || blocks.some((one) => one.label === label && one.seen === seen))
+        return;
+      blocks.push({ label, at: host.now(), seen });
+    };
+    return {
+      onCatch(error: unknown): unknown {
+        caught = error;
+        record(`catch ${name}`, error);
+        return error;
+      },
+      onFinally: (seen: unknown): void => record(`finally ${name}`, seen),
+    };
+  };
+
+  return { runs: (): readonly Run[] => [...runs, ...blocks], notes, point, effect, got, guard };
 }
+
+/** Whether a step has really thrown this error, although the program does not say so. */
+const isInterruption = (error: unknown): boolean =>
+  error instanceof RateLimitError || error instanceof Outage;
 
 /** Returns a result that comes too late, and gives the timeout the label of its try. */
 function afterTimeout({ signal }: StepContext, label: string): Promise<string> {

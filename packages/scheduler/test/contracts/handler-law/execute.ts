@@ -103,7 +103,7 @@ export async function execute(program: Program, deploy: Deploy): Promise<Executi
   const { at, error } = lastEnd();
   const ends = { succeeded: `${at}: returns ${job?.result}`, failed: `${at}: throws ${error}` };
   const end = Reflect.get(ends, `${job?.status}`) ?? `is ${job?.status}`;
-  return { runs: effects.runs, notes: effects.notes, end };
+  return { runs: effects.runs(), notes: effects.notes, end };
 }
 
 /** The test scheduler, on which a pause stands for the absence of workers. It is one process. */
@@ -217,10 +217,10 @@ function errorsIn(value: unknown): object[] {
 }
 
 /** The handler of the program and those of its children. */
-function workOf(program: Program, { effect, got }: Effects, host: Host) {
+function workOf(program: Program, { effect, got, guard }: Effects, host: Host) {
   let lastEnd: { readonly at?: number; readonly error?: string } = {};
   let resumptions = 0;
-  const globals = { setImmediate, setTimeout, PermanentError, ChildFailedError, Unlisted };
+  const globals = { setImmediate, setTimeout, PermanentError, ChildFailedError, Unlisted, guard };
   const source = `return async ({ step, receive, children }, at, got, effect) => {\n${sourceOf(program)}\n};`;
   const body = compileFunction(source, Object.keys(globals))(...Object.values(globals));
   // A process knows a handler by its function, so a new function stands for a new process.

@@ -1,3 +1,4 @@
+import { earliest } from "../../../src/model/collections.ts";
 import {
   type Again,
   type Block,
@@ -21,7 +22,7 @@ import {
 // no virtual time, so they run at once. Where real timing decides what happens first within an
 // instant, the evaluation makes a choice, and it is repeated for every sequence of choices.
 
-/** One run of a step or a child. */
+/** One run of a step, a child, or a `catch` or `finally` block. */
 export interface Run {
   readonly label: string;
   readonly at: number;
@@ -244,7 +245,17 @@ function runStatement(world: World, node: Statement, scope: Scope, next: Next): 
     if (!outcome.classes) scope.seen.push(outcome.text);
     next(outcome.classes && outcome);
   };
-  if (node.kind === "await") runExpression(world, node.value, scope, push);
+  if (node.kind === "await") {
+    runExpression(world, node.value, scope, (outcome) => {
+      if (node.guard) runGuard(world, node.guard.name, scope, outcome);
+      push(outcome);
+    });
+  }
+  if (node.kind === "finally") {
+    runBlock(world, node.body, scope, (error) =>
+      runBlock(world, node.cleanup, scope, (later) => next(later ?? error)),
+    );
+  }
   if (node.kind === "again") runAgain(world, node, scope, push);
   if (node.kind === "pause") next();
   if (node.kind === "loop") {
@@ -274,6 +285,15 @@ function runStatement(world: World, node: Statement, scope: Scope, next: Next): 
       else if (settled) push(settled);
     });
   }
+}
+
+/** Each block runs once, and only for an outcome of what it guards. */
+function runGuard(world: World, name: string, scope: Scope, { text, classes }: Outcome): void {
+  const mayBeCut = world.hasThrown ? () => true : scope.isInLostBranch;
+  const run = { at: world.now, mayBeCut, lostAt: scope.lostAt };
+  if (classes) world.runs.push({ ...run, label: `catch ${name}${scope.key}`, seen: text });
+  const seen = list(classes ? scope.seen : [...scope.seen, text]);
+  world.runs.push({ ...run, label: `finally ${name}${scope.key}`, seen });
 }
 
 /** A call that has lost the race is dropped until the body has ended. */
@@ -336,8 +356,10 @@ function runCombinator(
       isInLostBranch: () => (member.kind === "branch" && hasLost()) || scope.isInLostBranch(),
       isRaced: scope.isRaced === true || (member.kind === "branch" && isRace(group)),
       lostAt: () =>
-        scope.lostAt?.() ??
-        (member.kind === "branch" && isRace(group) && hasLost() ? group.decidedAt : undefined),
+        earliest([
+          scope.lostAt?.(),
+          member.kind === "branch" && isRace(group) && hasLost() ? group.decidedAt : undefined,
+        ]),
     };
     // A function that has thrown leaves its other branches running, unless it has lost by then.
     const mayLeaveBranch = nodesOf(member).filter((part) => part.kind === "branch").length > 1;

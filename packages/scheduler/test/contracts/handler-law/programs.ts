@@ -29,10 +29,12 @@ export interface Interruption {
 export type Block = readonly Statement[];
 
 export type Statement =
-  | { readonly kind: "await"; readonly value: Expression }
+  /** With a `guard`, it has a `catch` and a `finally` block, which only record that they ran. */
+  | { readonly kind: "await"; readonly value: Expression; readonly guard?: { name: string } | null }
   | { readonly kind: "pause"; readonly pause: Pause }
   | { readonly kind: "loop"; readonly body: Block }
   | { readonly kind: "try"; readonly body: Block; readonly type: Caught; readonly fallback: Block }
+  | { readonly kind: "finally"; readonly body: Block; readonly cleanup: Block }
   /** Starts the call, runs the body, and then awaits the call. */
   | { readonly kind: "start"; readonly call: Call; readonly body: Block }
   | Again;
@@ -133,6 +135,7 @@ export function refusableSteps(nodes: readonly (Statement | Expression)[]): stri
     if (node.kind === "step") return node.tries ? [] : node.name;
     if (node.kind === "await") return refusableSteps([node.value]);
     if (node.kind === "try") return refusableSteps([...node.body, ...node.fallback]);
+    if (node.kind === "finally") return refusableSteps(node.cleanup);
     if (node.kind === "all" && !nodesOf(node).some(mayFail)) return refusableSteps(node.members);
     if (node.kind === "race" && node.members.every(isWait)) return refusableSteps(node.members);
     return "body" in node ? refusableSteps(node.body) : [];
@@ -201,8 +204,9 @@ const wait = oneOf<Call>([2, delayedStep], [2, receive], [2, closeReceive], [1, 
 
 const combinator = (kinds: Combinator["kind"][], member: fc.Arbitrary<Expression>) =>
   fc.record<Combinator>({ kind: fc.constantFrom(...kinds), members: listOf(member, 2, 3) });
+const guard = oneOf([1, is(null)], [2, is({ name: "g" })]);
 const awaited = (value: fc.Arbitrary<Expression>): fc.Arbitrary<Statement> =>
-  fc.record({ kind: is("await"), value });
+  fc.record({ kind: is("await"), value, guard });
 
 /** What a race can drop: a call, its `then`, or a `Promise.all` of calls. */
 const bare = (of: fc.Arbitrary<Call>) =>
@@ -239,6 +243,7 @@ function block(depth: number, maxLength: number): fc.Arbitrary<Block> {
     [2, awaited(combinator(["race", "any"], oneOf([1, bare(call)], [3, branch])))],
     [3, awaited(combinator(["all", "allSettled"], oneOf<Expression>([1, call], [2, branch])))],
     [4, fc.record({ kind: is("try"), body, type, fallback: block(0, 2) })],
+    [2, fc.record({ kind: is("finally"), body, cleanup: block(0, 2) })],
     [1, fc.record({ kind: is("loop"), body })],
     [1, fc.record({ kind: is("start"), call, body })],
     [2, again(call)],

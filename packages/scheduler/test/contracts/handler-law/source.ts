@@ -5,7 +5,7 @@ import type { Block, Call, Expression, Program, Statement } from "./programs.ts"
  *
  * `seen` collects what a branch has awaited. `effect(label, seen)` returns the function of a step,
  * which records its run together with those values. `got` notes an outcome and rethrows an
- * interruption, and `at` turns a time of the program into a date.
+ * interruption, `at` turns a time of the program into a date, and `guard` records the blocks that run.
  */
 export function sourceOf({ body }: Program): string {
   return functionBody(body, 0).join("\n");
@@ -25,8 +25,18 @@ function block(body: Block, loops: number): string[] {
 
 function statement(node: Statement, loops: number): string[] {
   switch (node.kind) {
-    case "await":
-      return [`seen.push(got(await ${expression(node.value, loops)}));`];
+    case "await": {
+      const line = `seen.push(got(await ${expression(node.value, loops)}));`;
+      return node.guard ? guarded(line, node.guard.name, loops) : [line];
+    }
+    case "finally":
+      return [
+        "try {",
+        ...indent(block(node.body, loops)),
+        "} finally {",
+        ...indent(block(node.cleanup, loops)),
+        "}",
+      ];
     case "pause":
       return [`await ${node.pause};`];
     case "loop":
@@ -58,6 +68,23 @@ function statement(node: Statement, loops: number): string[] {
   }
 }
 
+const guarded = (line: string, name: string, loops: number): string[] => [
+  `const ${name} = guard(${labelIn(name, loops)});`,
+  "try {",
+  ...indent([line]),
+  "} catch (error) {",
+  `  throw ${name}.onCatch(error);`,
+  "} finally {",
+  `  ${name}.onFinally(seen);`,
+  "}",
+];
+
+/** A string with the name and the counters of the enclosing loops. */
+function labelIn(name: string, loops: number): string {
+  const counters = Array.from({ length: loops }, (_, loop) => `.\${i${loop}}`).join("");
+  return loops > 0 ? `\`${name}${counters}\`` : `"${name}"`;
+}
+
 function expression(node: Expression, loops: number): string {
   if ("members" in node) {
     const members = node.members.map((member) => `${expression(member, loops)},`);
@@ -69,9 +96,7 @@ function expression(node: Expression, loops: number): string {
 }
 
 function call(node: Call, loops: number): string {
-  const counters = Array.from({ length: loops }, (_, loop) => `.\${i${loop}}`).join("");
-  const labelOf = (name: string): string => (loops > 0 ? `\`${name}${counters}\`` : `"${name}"`);
-  const label = labelOf(node.name);
+  const label = labelIn(node.name, loops);
   const key = loops > 0 && `key: ${label}`;
   switch (node.kind) {
     case "step": {
@@ -94,7 +119,7 @@ function call(node: Call, loops: number): string {
     }
     case "children": {
       const jobs = node.jobs.map(({ delay, fails }, index) => {
-        const input = labelOf(`${node.name}/${index}`);
+        const input = labelIn(`${node.name}/${index}`, loops);
         const work = fails ? "fails" : "succeeds";
         return `{ work: "${work}", input: ${input}, delaySeconds: ${delay} },`;
       });

@@ -1,5 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { isSorted } from "../../../model/flow-keys.ts";
+import type { JobNotes } from "../../../model/job-notes.ts";
 import { parentOf } from "../../../model/job-state.ts";
 import { inPhase, leasedUntil, unclaimed, wakingAt } from "../../../model/phase.ts";
 import type { JobKey, JobRecord, Position } from "../../../model/records.ts";
@@ -210,4 +211,10 @@ export function insertOf(job: JobRecord): Row {
   row.runId = parent?.run?.id;
   if (isSorted(job.flow)) row.lane = job.dueAt === job.createdAt ? "sorted" : "delayed";
   return Object.assign(row, job.flow);
+}
+
+/** SQL for whether a Job has this note, which is the first field of its history. */
+export function hasNote(name: keyof JobNotes): string {
+  const prefix = `{"${name}":`;
+  return `substr(history, 1, ${prefix.length}) = '${prefix}'`;
 }

@@ -1,0 +1,33 @@
+// A *note* is what one write of a Job tells its next reader. Notes are stored in the `history`
+// column beside the Job's state, and its next transition drops them.
+
+import { type Instant, quote } from "@mesh/input";
+import type { Refusals } from "@mesh/jobs/internal";
+import type { RetryDoubt } from "@mesh/views";
+
+/** A write has one of these. */
+export interface JobNotes {
+  /** For a Job whose last execution ended with a `RateLimitError`. */
+  readonly refusals?: Refusals | undefined;
+  /** For a waiting Job: it has reported its progress and log until the outcome after this one. */
+  readonly reportedUpTo?: number | undefined;
+  /** For a failed Job: what only the operator can decide about its retry. */
+  readonly doubt?: RetryDoubt | undefined;
+  /** For a Job that `force` has reopened. `repeats` is the sequence number of a failure to forget. */
+  readonly forced?: { readonly repeats?: number | undefined } | undefined;
+  /** For a child that was cancelled while it was prefetched: a result may arrive until then. */
+  readonly reservedUntil?: Instant | undefined;
+}
+
+/** Why a retry without `force` is refused, and both ways on. After other doubts it fails again. */
+export function whyRefused(doubt: RetryDoubt | undefined): string | undefined {
+  if (doubt?.kind !== "stepAfterFailure") return undefined;
+  const [failed, later] = [quote(doubt.failed), quote(doubt.later)];
+  const what = `the step ${later} succeeded after ${failed} had failed, and may have undone earlier steps`;
+  return `${what}; call retry(id, { force: true }) to continue at ${failed}, or rerun(id) to start over`;
+}
+
+/** The notes of a Job that `force` reopens. */
+export const forcedAfter = ({ doubt }: JobNotes): JobNotes => ({
+  forced: { repeats: doubt?.kind === "missingError" ? doubt.order : undefined },
+});
