@@ -77,6 +77,7 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
     "jobs/handler-law.prop",
     "jobs/builds",
     "jobs/slow-awaits",
+    "jobs/process",
     "jobs/job-options",
     "stores/stores",
     "flow/stores",

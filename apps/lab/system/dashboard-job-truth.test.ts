@@ -34,6 +34,12 @@ inChromium("the Jobs in the dashboard", () => {
       mail: call,
       waits: ({ receive }: HandlerContext) => receive("go", { timeoutSeconds: 86_400 }),
       tries: ({ step }: HandlerContext) => step("send", call, { backoff, backoffLimit: 4 }),
+      async order({ step }: HandlerContext) {
+        await step("charge", call).catch(async (error) => {
+          await step("release", () => {});
+          throw error;
+        });
+      },
       parent: ({ children }: HandlerContext) =>
         children("all", Array(12).fill(mail), { onFailure: "Continue" }),
     };
@@ -75,6 +81,31 @@ inChromium("the Jobs in the dashboard", () => {
     await button(page, "Run all matching now").click();
     await button(page, "Run 1 Job now").waitFor();
     expect(await page.getByRole("dialog").textContent()).toContain("shop/late");
+  });
+
+  it("offers both ways on for a Job whose retry needs force", async () => {
+    const { page, scheduler } = await open("#/jobs/default/a", async (past) => {
+      await past.scheduler.enqueueMany(["a", "b", "c"].map((id) => ({ work: "order", id })));
+      await past.pass(0);
+    });
+    const statusOf = async (id: string) => (await scheduler.job(id))?.status;
+    await scheduler.pauseWork("order");
+    await waitForText(page, 'the step "release" succeeded after "charge" had failed');
+    expect([
+      await button(page, /^Retry$/).count(),
+      await button(page, "Run again").count(),
+    ]).toEqual([0, 1]);
+    await button(page, "Retry anyway").click();
+    await button(page, "Retry a anyway").click();
+    await expect.poll(() => statusOf("a"), POLL).toBe("pending");
+    await page.goto(page.url().replace(/#.*/, "#/jobs?status=failed"));
+    await button(page, "Retry all matching").click();
+    await button(page, "Retry 2 Jobs").click();
+    await waitForText(page, "in 2, a later step may have undone earlier ones");
+    await button(page, "Retry all matching").click();
+    await page.getByLabel(/^Also continue Jobs/).check();
+    await button(page, "Retry 2 Jobs").click();
+    await expect.poll(() => statusOf("c"), POLL).toBe("pending");
   });
 
   it("the Waiting list follows", async () => {

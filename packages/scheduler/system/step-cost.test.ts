@@ -4,7 +4,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import type pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
-import { createScheduler, type HandlerContext } from "../src/index.ts";
+import { createScheduler, type HandlerContext, type Middleware } from "../src/index.ts";
 import { interceptAll } from "../test/support/intercept.ts";
 import { postgresStore } from "../test/support/internal-stores.ts";
 import { waitUntil } from "../test/support/time.ts";
@@ -39,12 +39,13 @@ function setUp(handler: Handler, now?: () => number) {
   });
   /** What was sent and read while each execution's handler ran. */
   const executions: { statements: number; bytes: number }[] = [];
-  const a: Handler = (context) => {
+  const measure: Middleware = (_, next) => {
     const { ofHandlers, bytes } = total;
-    return handler(context).finally(() =>
+    return next().finally(() =>
       executions.push({ statements: total.ofHandlers - ofHandlers, bytes: total.bytes - bytes }),
     );
   };
+  const a = { handler, middleware: [measure] };
   const store = interceptAll(
     postgresStore(pool, { schema: fixture.schema, now }),
     (name, proceed) => method.run(name, proceed),

@@ -1,5 +1,6 @@
 import { interruptedJobsContract } from "../test/contracts/interrupted-jobs.ts";
 import { journalWritesContract } from "../test/contracts/journal-writes.ts";
+import { manualRetriesContract } from "../test/contracts/manual-retries.ts";
 import { resumptionContract } from "../test/contracts/resumption.ts";
 import { waitsContract } from "../test/contracts/waits.ts";
 import { workContracts } from "../test/contracts/work-contracts.ts";
@@ -9,6 +10,7 @@ const storeAt = useContractStores();
 
 waitsContract("PostgreSQL", storeAt);
 resumptionContract("PostgreSQL", storeAt);
+manualRetriesContract("PostgreSQL", storeAt);
 workContracts("PostgreSQL", storeAt);
 interruptedJobsContract("PostgreSQL", storeAt);
 journalWritesContract("PostgreSQL", storeAt);

@@ -292,7 +292,7 @@ export interface Refusals {
 
 /** What only the operator can decide about the retry of a failed Job. */
 export type RetryDoubt =
-  /** The step `later` succeeded after the failure of `failed`, and may have undone earlier steps. */
+  /** The step `later` succeeded after `failed` had failed, and may have undone earlier steps. */
   | { readonly kind: "stepAfterFailure"; readonly failed: string; readonly later: string }
   /** A call of `children` got other Jobs than at first, but as many. */
   | { readonly kind: "changedChildren" }

@@ -109,12 +109,16 @@ function maskColumns(record: JobRecord, mask: Mask): JsonColumns {
 }
 
 function maskHistory(record: JobRecord, mask: Mask): string {
-  const state = storedState(record);
+  const { notes, ...state } = storedState(record);
   const snooze = state.job?.snooze;
   const job = snooze
     ? { ...state.job, snooze: { ...snooze, reason: mask(snooze.reason) } }
     : state.job;
-  return JSON.stringify({ ...state, job, tasks: maskTasks(state.tasks, mask) });
+  const doubt =
+    notes?.doubt?.kind === "stepAfterFailure"
+      ? { ...notes.doubt, failed: mask(notes.doubt.failed), later: mask(notes.doubt.later) }
+      : notes?.doubt;
+  return JSON.stringify({ ...notes, doubt, job, tasks: maskTasks(state.tasks, mask) });
 }
 
 const maskTasks = (tasks: WorkState["tasks"] | undefined, mask: Mask): unknown =>

@@ -8,14 +8,11 @@ const MAX_FRAMES = 200;
  * Each calls `run` below such a frame. An async trace ends at a promise with several reactions, so
  * code that shares one calls this again. The names are those of properties, which minifiers keep.
  */
-export const { asMeshHandler, asMeshStep, asMeshTimedStep } = {
+export const { asMeshHandler, asMeshStep } = {
   async asMeshHandler(run: () => unknown): Promise<unknown> {
     return await run();
   },
   async asMeshStep(run: () => unknown): Promise<unknown> {
-    return await run();
-  },
-  async asMeshTimedStep(run: () => unknown): Promise<unknown> {
     return await run();
   },
 };
@@ -24,13 +21,10 @@ export const { asMeshHandler, asMeshStep, asMeshTimedStep } = {
 export const isInHandler = (): boolean => innermostFrame()?.startsWith("asMesh") === true;
 
 /** The same for the function of a step. */
-export const isInStep = (): boolean => innermostFrame()?.endsWith("Step") === true;
-
-/** The same for that of a step with a timeout. */
-export const isInTimedStep = (): boolean => innermostFrame() === "asMeshTimedStep";
+export const isInStep = (): boolean => innermostFrame() === "asMeshStep";
 
 /** A listener runs in a scope of its own, and no handler waits for it. */
-const FRAME_NAMES = ["asMeshHandler", "asMeshStep", "asMeshTimedStep", "runInAsyncScope"];
+const FRAME_NAMES = ["asMeshHandler", "asMeshStep", "runInAsyncScope"];
 
 function innermostFrame(): string | undefined {
   return framesBelow(innermostFrame, MAX_FRAMES)

@@ -114,7 +114,9 @@ export interface Snoozed {
 
 /**
  * Wraps each attempt. `next` runs the rest, and resolves to the handler's result. If it throws, the
- * attempt fails, and any return value but `undefined` replaces the result.
+ * attempt fails, and any return value but `undefined` replaces the result. If a wait, a deploy or a
+ * lost lease drops the handler, `next` rejects with the `code` `snoozed`, `stopping` or
+ * `leaseLost`, and the Job goes on later whatever the middleware does.
  */
 export type Middleware = (context: JobContext, next: () => Promise<unknown>) => unknown;
 

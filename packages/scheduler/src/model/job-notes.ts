@@ -13,7 +13,7 @@ export interface JobNotes {
   readonly reportedUpTo?: number | undefined;
   /** For a failed Job: what only the operator can decide about its retry. */
   readonly doubt?: RetryDoubt | undefined;
-  /** For a Job that `force` has reopened. `repeats` is the sequence number of a failure to forget. */
+  /** For a Job that `force` has reopened. `repeats` is the `order` of a failure to forget. */
   readonly forced?: { readonly repeats?: number | undefined } | undefined;
   /** For a child that was cancelled while it was prefetched: a result may arrive until then. */
   readonly reservedUntil?: Instant | undefined;
@@ -23,8 +23,9 @@ export interface JobNotes {
 export function whyRefused(doubt: RetryDoubt | undefined): string | undefined {
   if (doubt?.kind !== "stepAfterFailure") return undefined;
   const [failed, later] = [quote(doubt.failed), quote(doubt.later)];
-  const what = `the step ${later} succeeded after ${failed} had failed, and may have undone earlier steps`;
-  return `${what}; call retry(id, { force: true }) to continue at ${failed}, or rerun(id) to start over`;
+  const what = `the step ${later} succeeded after ${failed} had failed`;
+  const ways = `retry(id, { force: true }) to continue at ${failed}, or rerun(id) to start over`;
+  return `${what}, and may have undone earlier steps; call ${ways}`;
 }
 
 /** The notes of a Job that `force` reopens. */

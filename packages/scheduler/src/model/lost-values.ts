@@ -2,7 +2,7 @@
 // in `step("ping", () => fetch(url))`, so there only its use is an error.
 
 import { PermanentError } from "../errors/errors.ts";
-import { onInstanceTest } from "./instance-tests.ts";
+import { onInstanceTest } from "../errors/instance-tests.ts";
 
 /** A part of a step's result that was not stored. */
 export interface Loss {

@@ -66,7 +66,7 @@ export interface Worker {
   isStopped(): boolean;
   /**
    * Stops claiming, lets handlers run for `drainMs`, and then aborts them. In the last third, a
-   * handler with steps is handed over at its next one. With several calls, the earliest times apply.
+   * handler with steps is handed over at its next one. The earliest times of all calls apply.
    */
   stop(drainMs: number): Promise<void>;
 }

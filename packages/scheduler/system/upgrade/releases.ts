@@ -71,7 +71,7 @@ async function bundle(checkout: string, outdir: string, programs: readonly Progr
 }
 
 /** Resolves workspaces of any scope to sources in `checkout`. The dashboard is not loaded. */
-const workspacesOf = (checkout: string): Plugin => ({
+export const workspacesOf = (checkout: string): Plugin => ({
   name: "workspaces",
   setup: ({ onResolve }) =>
     onResolve({ filter: /^@/ }, ({ path }) => {

@@ -102,6 +102,78 @@ describe.each(EVERY_TRACKING)("%s", (_, schedulerOf) => {
     expect([(await run()).status, calls.length]).toEqual(["succeeded", 15]);
   });
 
+  describe("a loop with keys", () => {
+    type Mail = (key: string) => Promise<unknown>;
+    const count = async (mail: Mail, keys: string, pause?: () => unknown) => {
+      let failures = 0;
+      for (const key of keys) {
+        await mail(key).catch(() => (failures += 1));
+        await pause?.();
+      }
+      if (failures > 0) throw new Error(`${failures} mails failed`);
+    };
+
+    /** The key `a` fails once, and so does `outage`. */
+    it.each<
+      [
+        string,
+        (
+          mail: Mail,
+          outage: () => Promise<unknown>,
+          run: Run,
+          step: HandlerContext["step"],
+        ) => Promise<unknown>,
+        string,
+      ]
+    >([
+      ["that counts its failures is retried", (mail) => count(mail, "abc"), "a b c a"],
+      ["of two that counts its failures is retried", (mail) => count(mail, "ab"), "a b a"],
+      ["that pauses is retried", (mail) => count(mail, "abc", () => setTimeout(1)), "a b c a"],
+      [
+        "inside a step is retried",
+        (mail, _, __, step) => step("all", () => count(mail, "abc")),
+        "a b c a",
+      ],
+      [
+        "inside a step with retries is retried",
+        (mail, _, __, step) => step("all", () => count(mail, "abc"), { backoffLimit: 1 }),
+        "a b c a",
+      ],
+      [
+        "keeps its failure if a later step fails the attempt",
+        (mail, _, run) => count(mail, "abc").catch(() => run("report", 1)),
+        "a b c report report",
+      ],
+      [
+        "keeps its failure if the handler replaces a later step's error",
+        (mail, _, run) =>
+          count(mail, "abc")
+            .catch(() => run("report", 1))
+            .catch(() => Promise.reject(new Error("no report"))),
+        "a b c report report",
+      ],
+      [
+        "that has found a fallback keeps it if a query fails",
+        (mail, outage) =>
+          mail("a")
+            .catch(() => mail("b"))
+            .then(outage),
+        "a b",
+      ],
+    ])("%s", async (_, body, expected) => {
+      const { calls, runner } = stepsOf();
+      const handler = (context: HandlerContext) => {
+        const send = (key: string) => () =>
+          calls.push(key) === 1 && Promise.reject(new Error("busy"));
+        const outage = () => setTimeout(1).then(() => context.attempt > 1 || Promise.reject(1));
+        const mail: Mail = (key) => context.step("mail", send(key), { key });
+        return body(mail, outage, runner(context), context.step);
+      };
+      const { run } = await schedulerOf(handler, { defaults: { backoffLimit: 1 } });
+      expect([(await run()).status, calls.join(" ")]).toEqual(["succeeded", expected]);
+    });
+  });
+
   describe("with an unlisted class", () => {
     async function outcomeOf(isDeclined: (error: never) => boolean, makeError?: () => unknown) {
       const { calls, runner } = stepsOf(makeError);

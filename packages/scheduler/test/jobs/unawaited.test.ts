@@ -4,7 +4,6 @@ import type { HandlerContext } from "../../src/index.ts";
 import { WAIT } from "../support/exchange.ts";
 import { EVERY_TRACKING } from "../support/one-handler.ts";
 import { isBun } from "../support/runtime.ts";
-import { runScript } from "../support/script.ts";
 
 type Step = HandlerContext["step"];
 type Body = (step: Step) => unknown;
@@ -43,11 +42,6 @@ describe.each(EVERY_TRACKING)("%s", (tracking, schedulerOf) => {
     ["fails early in a function", DOWN, async (step) => void (await step("a", fail))],
     ["fails late in a function", DOWN, async (step) => [await step("a", () => slow().then(fail))]],
     [
-      "follows the return",
-      "after the handler had returned",
-      async (step) => [await step("a", slow), await step("b", () => {})],
-    ],
-    [
       "repeats its name in forEach",
       "is used twice",
       (step) => [1, 2].forEach(async () => void (await step("a", () => {}))),
@@ -58,6 +52,14 @@ describe.each(EVERY_TRACKING)("%s", (tracking, schedulerOf) => {
       status: "failed",
       message: expect.stringContaining(text),
     });
+  });
+
+  it("a step that follows the handler's return fails its Job", async () => {
+    withoutRunnersListeners();
+    const { run } = await schedulerOf(({ step }) => {
+      void (async () => [await step("a", slow), await step("b", () => {})])();
+    });
+    expect((await run()).message).toContain("after the handler had returned");
   });
 
   it("such a step runs again in a retry, and its siblings do not", async () => {
@@ -124,19 +126,4 @@ describe.each(EVERY_TRACKING)("%s", (tracking, schedulerOf) => {
       expect((await run()).status).toBe("cancelled");
     },
   );
-});
-
-it("a rejection that is no step's is still unhandled", async () => {
-  const ran = runScript(`
-    const { memoryStore } = await import("@mesh/scheduler/testing");
-    async function a({ step }) {
-      await step("a", () => Promise.reject(new Error("own"))).catch(() => {});
-      Promise.reject(new Error("other"));
-      await new Promise((resolve) => setTimeout(resolve, 20));
-    }
-    const scheduler = createScheduler({ store: memoryStore(Date.now), work: { a } });
-    await scheduler.enqueue({ work: "a" });
-    await scheduler.runDue();`);
-  const stderr = expect.stringMatching(/^error: other$/im);
-  await expect(ran).rejects.toMatchObject({ code: 1, stderr });
 });

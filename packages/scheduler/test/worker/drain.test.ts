@@ -114,11 +114,28 @@ describe("in the last third of a drain, a handler is handed over at its next ste
   });
 });
 
-it("a handler that reaches its first step during a drain repeats nothing", async () => {
+it.each([
+  [16, "mail a b", "succeeded"],
+  [17, "mail a", "pending"],
+])("a step that is reached %i s into the drain leaves %j", async (seconds, expected, status) => {
   const calls: string[] = [];
   const w = async ({ step }: HandlerContext) => {
     calls.push("mail");
-    await sleep(1_000);
+    await step("a", () => sleep(seconds * 1000, calls.push("a")));
+    await step("b", () => calls.push("b")).catch(() => calls.push("catch"));
+  };
+  const { scheduler } = await started({ w });
+  await scheduler.enqueue({ work: "w", id: "j" });
+  await waitUntil(() => calls.length > 1, "the first step");
+  await scheduler.stop();
+  expect([calls.join(" "), (await scheduler.job("j"))?.status]).toEqual([expected, status]);
+});
+
+it("a handler that reaches its first step late in a drain repeats nothing", async () => {
+  const calls: string[] = [];
+  const w = async ({ step }: HandlerContext) => {
+    calls.push("mail");
+    await sleep(20_000);
     await step("note", () => calls.push("note"));
   };
   const { scheduler, reaches } = await started({ w });

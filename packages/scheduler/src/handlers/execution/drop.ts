@@ -1,5 +1,5 @@
-// A wait, a deploy or a lost lease *drops* a handler: its calls stay pending, so none of its `catch`
-// and `finally` blocks runs. Its middleware must end, and so gets the reason as an error.
+// A wait, a deploy or a lost lease *drops* a handler: its calls stay pending, so none of its
+// `catch` and `finally` blocks runs. Its middleware must end, and so gets the reason as an error.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Execution } from "./execution.ts";

@@ -73,7 +73,7 @@ export interface Supervisor {
 /** The steps and waits of an execution. `handlers/steps` implements them. */
 export interface Steps extends Pick<HandlerContext, "children" | "receive"> {
   step(name: string, run: (context: StepContext) => unknown, options?: StepOptions): Promise<never>;
-  /** Whether the handler is dropped, or a `fatal` error has failed it. It can change nothing then. */
+  /** Whether the handler can change nothing: it is dropped, or a `fatal` error has failed it. */
   isHalted(): boolean;
   /** The result of a call that is not made: it stays pending, unless middleware has made it. */
   hold(): Promise<never>;
@@ -127,7 +127,7 @@ interface Snooze extends Unmet {
 export const hasEnded = ({ stage }: Execution): boolean =>
   stage !== "running" && stage !== "failing";
 
-/** Whether the reason of an abort is a shutdown or a lost lease, so another worker resumes the Job. */
+/** Whether an abort's reason is a shutdown or a lost lease, so another worker resumes the Job. */
 export const isInterruption = (reason: unknown): boolean =>
   ["stopping", "leaseLost"].includes(Object(reason).code);
 

@@ -2,7 +2,7 @@
 
 import { quote } from "@mesh/input";
 import { PermanentError } from "../../errors/errors.ts";
-import { releaseInstanceTests } from "../../model/instance-tests.ts";
+import { releaseInstanceTests } from "../../errors/instance-tests.ts";
 import { notesOf } from "../../model/job-state.ts";
 import { findStepAfterFailure, type Thrown } from "../../model/received-outcomes.ts";
 import { waitAtMost } from "../../runtime/clock.ts";
@@ -38,7 +38,9 @@ export async function close(
     new Promise((onIdle) => changed(Object.assign(state, { phase, onIdle })));
   if (!ending && !mistake && !loop.halt && pendingOf(state).some(isWait))
     await untilIdle("returned");
-  state.hasReturned = isDone();
+  // A handler that has returned is not done if a shutdown has held a call that it did not await.
+  const isCutOff = (): boolean => isStopping(state) && unstartedOf(state).some(isWanted);
+  state.hasReturned = isDone() && !isCutOff();
   // Wait for running steps, so that none runs a second time, and none fails unnoticed.
   if (state.hasReturned ? workingOf(state).some(isWanted) : outcomes.pending.size > 0)
     await waitAtMost(untilIdle("closing"), MAX_ABANDONED_MS);
@@ -46,9 +48,7 @@ export async function close(
   const ignored = [...(await outcomes.rejections.close()), ...unfinished];
   state.phase = "closed";
   releaseInstanceTests(execution);
-  // A handler that has returned is not done if a shutdown has held a call that it did not await.
-  const isCutOff = isStopping(state) && unstartedOf(state).length > 0;
-  const own = isDone() ? (isCutOff ? [outcomes.signal?.reason] : ignored) : [];
+  const own = isDone() ? (isCutOff() ? [outcomes.signal?.reason] : ignored) : [];
   // `late` is the `PermanentError` of an operation that the handler did not wait for. After a rate
   // limit the handler runs again, so ignore that error if the handler may catch it then.
   const { failures, late } = outcomes;

@@ -5,6 +5,13 @@
 import { quote } from "@mesh/input";
 import { roundOf } from "@mesh/jobs/internal";
 import { PermanentError } from "../../errors/errors.ts";
+import {
+  copyError,
+  decodeError,
+  errorClasses,
+  type Flaw,
+  missingError,
+} from "../../errors/replayed-error.ts";
 import { notesOf } from "../../model/job-state.ts";
 import {
   type Origin,
@@ -18,6 +25,13 @@ import {
   type ReceivedOutcome,
   type Thrown,
 } from "../../model/received-outcomes.ts";
+import {
+  type Failure,
+  type Overtaker,
+  orderOf,
+  readFailures,
+  segmentName,
+} from "../../model/stored-failures.ts";
 import { definitionOf } from "../execution/contracts.ts";
 import { fatal } from "../execution/errors.ts";
 import { type Execution, stateOf } from "../execution/execution.ts";
@@ -25,14 +39,6 @@ import { RateLimitError } from "../execution/rate-limit.ts";
 import { RetryAfterError } from "../execution/retry-after.ts";
 import type { Journal } from "./journal.ts";
 import type { Operation, Replayed } from "./operation.ts";
-import { copyError, decodeError, errorClasses, type Flaw, missingError } from "./replayed-error.ts";
-import {
-  type Failure,
-  type Overtaker,
-  orderOf,
-  readFailures,
-  segmentName,
-} from "./stored-failures.ts";
 
 /** The most failures that a Job stores, because a handler can repeat a failed step forever. */
 const MAX_FAILURES = 1_000;
@@ -120,7 +126,7 @@ export function failuresOf(
     lastOrder,
     addOvertaker,
     overtakers: overtakers.map((one): StoredOperation => ({ ...one, order: Infinity })),
-    /** A step whose stored error was replayed, unless the handler's error makes a step run again. */
+    /** A step whose stored error was replayed, unless `thrown` makes a step run again. */
     keptName(received: Received, thrown: Thrown): string | undefined {
       if (failuresToRepeat(received, thrown).size > 0) return undefined;
       return saved.find((one) => wasReceived(received, one))?.name;

@@ -1,29 +1,18 @@
 // Runs one operation (a step, `children` or `receive`) until its outcome is ready for the handler.
 
-import { quote } from "@mesh/input";
 import { roundOf } from "@mesh/jobs/internal";
-import { isPermanentError, PermanentError } from "../../errors/errors.ts";
-import { asMeshStep, asMeshTimedStep, isInTimedStep } from "../../model/handler-frame.ts";
+import { isPermanentError } from "../../errors/errors.ts";
+import { asMeshStep } from "../../model/handler-frame.ts";
 import type { Position, StoredOperation } from "../../model/journal-entries.ts";
-import { inRegion, unseen } from "../../model/neutral-context.ts";
-import { nextIteration, realTimers } from "../../model/real-timers.ts";
-import { isInMiddleware, rejectAtDrop } from "../execution/drop.ts";
+import { nextIteration } from "../../model/real-timers.ts";
 import { isFatal, isLeaseLost, SNOOZE } from "../execution/errors.ts";
 import { signalOf, stateOf } from "../execution/execution.ts";
 import { currentTime } from "../execution/outage.ts";
 import { rateLimitOf } from "../execution/rate-limit.ts";
-import {
-  hasLostBranch,
-  isInLoser,
-  isRace,
-  operationsIn,
-  plainAwaitsIn,
-  racesOf,
-  useOf,
-} from "./awaits.ts";
+import { isInLoser, isRace, operationsIn, plainAwaitsIn, racesOf, useOf } from "./awaits.ts";
 import { type Failures, failuresOf } from "./failures.ts";
 import { type Journal, loadJournal, operationJournalOf } from "./journal.ts";
-import { afterNextPoll, changed, fail, noteReaction, suspend } from "./loop.ts";
+import { afterNextPoll, changed, fail, suspend } from "./loop.ts";
 import {
   type Condition,
   type Operation,
@@ -32,11 +21,9 @@ import {
   type Ready,
 } from "./operation.ts";
 import { newRegion, type Region, stepRegions } from "./promise-graph.ts";
-import { handled, ignoreIfUnhandled } from "./rejections.ts";
-import { detourOf, isOvertaken, originOf } from "./replay.ts";
+import { ignoreIfUnhandled } from "./rejections.ts";
+import { detourOf, isOvertaken } from "./replay.ts";
 import {
-  callersOf,
-  haltOf,
   hasFailed,
   isStopping,
   mayNeedHooks,
@@ -48,85 +35,7 @@ import {
 
 type Settle = readonly [resolve: (value: unknown) => void, reject: (error: unknown) => void];
 
-/** Starts an operation, and returns the promise that the handler awaits. */
-export function begin(
-  state: StepsState,
-  operation: Operation,
-  callers: readonly Region[],
-): Promise<unknown> {
-  const { outcomes, watcher } = state;
-  const { pending, issued } = outcomes;
-  const step = `the step ${quote(operation.stored)}`;
-  const isNested = callers.length > 0;
-  // A wait would end the function and its timer, and a step could outlast the timeout.
-  if (
-    outcomes.hasTimedStep &&
-    ((callers.length === 1 && callers[0]?.hasTimeout) || isInTimedStep())
-  ) {
-    const fix = "move it out of that step, or give the timeout to the inner call";
-    throw new PermanentError(`${step} is inside a step with timeoutSeconds: ${fix}`);
-  }
-  const earlier = issued.get(operation.stored);
-  if (earlier) {
-    // The retry of a step issues the operations of its earlier try again.
-    if (isNested && earlier.item.callers.some(({ isRetried }) => isRetried)) {
-      earlier.item.callers = callers;
-      return earlier.promise;
-    }
-    // A loop may repeat a wait that has lost a race. It then continues the same wait.
-    const isLoser = pending.has(earlier.item.operation) && useOf(earlier.item.node) === "dropped";
-    if (operation.key !== undefined || (operation.mayWait && isLoser)) return earlier.promise;
-    throw new PermanentError(`${step} is used twice: give each step its own name, or a key`);
-  }
-  if (state.execution.completing) throw new Error(`${step} follows complete: move it before`);
-  const { promise, resolve, reject } = unseen(() => Promise.withResolvers());
-  void handled(promise);
-  if (isInMiddleware()) rejectAtDrop(state.execution, reject);
-  if (operation.mayWait) watcher.open();
-  const node = watcher.add(operation, promise);
-  const [origin, index] = [originOf(state, isNested), outcomes.count++];
-  const item: PendingOperation = {
-    operation,
-    node,
-    origin,
-    index,
-    issuedAt: realTimers.now(),
-    callers,
-    state: "opening",
-  };
-  outcomes.indexes.set(operation.stored, index);
-  noteReaction(state);
-  pending.set(operation, item);
-  issued.set(operation.stored, { item, promise });
-  // Clear only the promise-tracking region, so that a step keeps the caller's `AsyncLocalStorage`.
-  void inRegion(undefined, () => perform(state, item, [resolve, reject]));
-  return promise;
-}
-
-/** The result of a call that comes after the handler's end, or while its execution is halted. */
-export function holdCall(state: StepsState, name?: string): Promise<never> {
-  const { execution, watcher, loop, outcomes } = state;
-  const { promise, reject } = unseen(() => Promise.withResolvers<never>());
-  const node = watcher.add(undefined, promise);
-  const [caller, other] = callersOf(state);
-  if (caller && !other) caller.isHeld = true;
-  const reason = execution.dropReason ?? haltOf(state);
-  const isLeftBehind = isInLoser(node) || hasLostBranch(watcher.graph);
-  if (reason && isInMiddleware()) reject(reason);
-  else if (state.phase === "closing" && state.hasReturned && !reason && !isLeftBehind) {
-    // This error fails the Job, unless a race that has settled ignores it.
-    const when = "was called after the handler had returned";
-    const error = new PermanentError(`the step ${quote(name)} ${when}: await it`);
-    outcomes.rejections.add(error);
-    reject(error);
-    return promise;
-  }
-  loop.hasHeldCall = true;
-  changed(state);
-  return handled(promise);
-}
-
-async function perform(
+export async function perform(
   state: StepsState,
   item: PendingOperation,
   [resolve, reject]: Settle,
@@ -151,7 +60,7 @@ async function perform(
     // A handler that caught the error of a step that has succeeded would take the wrong branch.
     const isFinal = isFatal(error) || (hasRun && !item.isReplayed);
     if (isFinal) fail(state, error);
-    // Nothing has failed that the handler could handle if a replay is refused, or the lease is lost.
+    // A refused replay and a lost lease are no failures that the handler could handle.
     if (isFatal(error) && !isAborted && (!hasRun || isLeaseLost(error))) await hold(state, item);
     const isOwn = item.position === undefined && !isAborted && !hasFailed(state);
     const position = end(state, item);
@@ -262,7 +171,7 @@ async function runWhenReady(
  * Whether steps are about to start in a race, whose timer an unwatched execution would not see win.
  */
 function entersUnseenRace(state: StepsState): boolean {
-  if (state.watcher.graph.isComplete || !mayNeedHooks(state)) return false;
+  if (state.watcher.graph.isComplete || state.hasReturned || !mayNeedHooks(state)) return false;
   const operations = pendingOf(state);
   const areNew = operations.every((one) => one.state === "opening" && one.operation.isImmediate);
   return areNew && operations.some(({ node }) => racesOf(node).length > 0);
@@ -376,9 +285,10 @@ function controlOf(state: StepsState, item: PendingOperation): OperationControl 
     enter(body, timeout) {
       const region = newRegion(state.watcher.graph, true);
       item.region = region;
-      if (timeout) [region.hasTimeout, state.outcomes.hasTimedStep] = [true, true];
-      const frame = timeout ? asMeshTimedStep : asMeshStep;
-      const running = stepRegions.run(region, () => state.watcher.enter(() => frame(body), region));
+      region.hasTimeout = timeout !== undefined;
+      const running = stepRegions.run(region, () =>
+        state.watcher.enter(() => asMeshStep(body), region),
+      );
       return timeout ? untilAborted(running, timeout) : running;
     },
     isOwnFailure: (error) =>

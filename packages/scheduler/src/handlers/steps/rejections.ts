@@ -13,7 +13,7 @@ const MAX_LISTENING_MS = 600_000;
 const IGNORED_MS = 10_000;
 
 export interface Rejections {
-  /** Records an error that an operation throws to the handler. `node` is the operation's promise. */
+  /** Records an error that an operation throws to the handler. `node` is its promise. */
   add(error: unknown, node?: Node): void;
   /** Stops listening, and returns the errors that nothing has handled. */
   close(): Promise<readonly unknown[]>;

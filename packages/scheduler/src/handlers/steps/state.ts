@@ -58,7 +58,6 @@ export interface Outcomes {
   readonly rejections: Rejections;
   readonly received: ReceivedOutcome[];
   count: number;
-  hasTimedStep?: boolean;
   loading?: Promise<Journal>;
   journal?: Journal;
   failures?: Failures;
@@ -179,6 +178,8 @@ export const haltOf = (state: StepsState): unknown =>
 export const hasFailed = ({ loop }: StepsState): boolean =>
   Boolean(loop.halt) && !loop.suspendedFor;
 
-/** Whether the handler is still issuing operations, on a runtime that has promise hooks. */
-export const mayNeedHooks = ({ watcher, phase, loop }: StepsState): boolean =>
-  watcher.graph.hasHooks === true && phase === "running" && !loop.halt;
+/** Whether the handler, or a function that outlasts its return, can be run again with hooks. */
+export const mayNeedHooks = ({ watcher, phase, loop, hasReturned }: StepsState): boolean =>
+  watcher.graph.hasHooks === true &&
+  (phase === "running" || (phase === "closing" && hasReturned === true)) &&
+  !loop.halt;

@@ -1,9 +1,9 @@
 import { type Check, type Instant, mapOf, quote } from "@mesh/input";
 import { backoffLimitOf, checkUnusedDelays, shapesOfRetries } from "@mesh/jobs/internal";
 import { PermanentError } from "../../errors/errors.ts";
+import { holdInstanceTests } from "../../errors/instance-tests.ts";
 import { decodeValue } from "../../model/encoder.ts";
 import type { StepContext, StepOptions } from "../../model/handler.ts";
-import { holdInstanceTests } from "../../model/instance-tests.ts";
 import { type Entry, operationName, withLosses } from "../../model/journal-entries.ts";
 import { decodeOutcome, encodeOutcome } from "../../model/values.ts";
 import { duration, oneStart, startAtOf } from "../../validation/durations.ts";

@@ -1,29 +1,24 @@
 // The entry point of this folder: `step`, `children` and `receive` for one execution of a handler.
 
 import { currentTask } from "@mesh/jobs";
-import { isInHandler } from "../../model/handler-frame.ts";
 import { notesOf, readJob } from "../../model/job-state.ts";
 import { inRegion, unseen } from "../../model/neutral-context.ts";
 import type { JobRecord } from "../../model/records.ts";
 import { type Execution, type Steps, signalOf } from "../execution/execution.ts";
-import { warn } from "../execution/warnings.ts";
 import { childrenOperation, childWaitsOf } from "./children.ts";
 import { close } from "./close.ts";
-import { fail, NOT_WATCHED, newLoop, suspend } from "./loop.ts";
-import type { Operation } from "./operation.ts";
-import { begin, holdCall } from "./perform.ts";
+import { holdCall, issue } from "./issue.ts";
+import { fail, NOT_WATCHED, newLoop } from "./loop.ts";
 import { stepRegions, type Watcher } from "./promise-graph.ts";
 import { receiveOperation, receiverOf } from "./receive.ts";
-import { handled, ignoreIfUnhandled, rejectionsOf } from "./rejections.ts";
+import { ignoreIfUnhandled, rejectionsOf } from "./rejections.ts";
 import { noteTimerWin } from "./replay.ts";
-import { callersOf, hasFailed, mayNeedHooks, pendingOf, type StepsState } from "./state.ts";
+import { hasFailed, pendingOf, type StepsState } from "./state.ts";
 import { stepOperation } from "./step.ts";
 import { type Allowance, watchWithHooks } from "./with-hooks.ts";
 import { watchWithoutHooks } from "./without-hooks.ts";
 
 export { ignoreIfUnhandled, NOT_WATCHED };
-
-const AFTER_RETURN = "a step or a wait was called after the handler had returned: await it";
 
 /**
  * For each handler, how many more promises are tracked with promise hooks. Hooks slow the whole
@@ -84,29 +79,12 @@ export function createSteps(execution: Execution, dropHandler: StepsState["dropH
         noteTimerWin(state, race).then((error) => error && fail(state, error)),
       ),
     );
-  const issue = (name: string, create: () => Operation): Promise<never> => {
-    if (execution.handlerStatus === "succeeded") warn(execution, "stepNotAwaited", AFTER_RETURN);
-    const callers = callersOf(state);
-    // A function that the handler does not await may have lost a race, which only hooks can tell.
-    if (mayNeedHooks(state) && !watcher.graph.staysComplete && !isInHandler()) {
-      watcher.open();
-      if (!watcher.graph.isComplete && callers.length === 0) suspend(state);
-    }
-    // A step that succeeded after the handler's end would count as the handling of every error.
-    const isOver = state.phase === "closed" || (state.phase === "closing" && callers.length === 0);
-    if (isOver || (loop.halt ?? execution.dropReason)) return holdCall(state, name);
-    try {
-      return begin(state, create(), callers) as Promise<never>;
-    } catch (error) {
-      fail(state, error);
-      return handled(Promise.reject(error));
-    }
-  };
   return {
-    step: (name, body, options) => issue(name, () => stepOperation(state, name, body, options)),
+    step: (name, body, options) =>
+      issue(state, name, () => stepOperation(state, name, body, options)),
     children: (name, jobs, options) =>
-      issue(name, () => childrenOperation(childWaits, name, jobs as never, options)),
-    receive: (name, options) => issue(name, () => receiveOperation(receiver, name, options)),
+      issue(state, name, () => childrenOperation(childWaits, name, jobs as never, options)),
+    receive: (name, options) => issue(state, name, () => receiveOperation(receiver, name, options)),
     hold() {
       state.outcomes.signal ??= signalOf(execution);
       return holdCall(state);

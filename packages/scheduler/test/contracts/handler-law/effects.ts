@@ -40,7 +40,7 @@ interface Effect extends Run, EffectOptions {
 export class Unlisted extends TypeError {}
 
 /** Fails the attempt, which is retried. */
-class Outage extends RangeError {}
+export class Outage extends RangeError {}
 
 export type Effects = ReturnType<typeof effectsOf>;
 

@@ -19,6 +19,7 @@ import {
   type Effects,
   effectsOf,
   type Host,
+  Outage,
   show,
   Unlisted,
 } from "./effects.ts";
@@ -267,7 +268,7 @@ function workOf(program: Program, { effect, got, guard }: Effects, host: Host) {
       effect(input, "", { ...options, isChild: true })(),
   });
   const newWork = () => ({
-    parent: { handler: newHandler() },
+    parent: { handler: newHandler(), errors: [Outage] },
     succeeds: child({}),
     fails: child({ throws: PermanentError }),
   });

@@ -290,7 +290,7 @@ function runStatement(world: World, node: Statement, scope: Scope, next: Next): 
 /** Each block runs once, and only for an outcome of what it guards. */
 function runGuard(world: World, name: string, scope: Scope, { text, classes }: Outcome): void {
   const mayBeCut = world.hasThrown ? () => true : scope.isInLostBranch;
-  const run = { at: world.now, mayBeCut, lostAt: scope.lostAt };
+  const run = { at: world.now, mayBeCut, lostAt: () => scope.lostAt?.() };
   if (classes) world.runs.push({ ...run, label: `catch ${name}${scope.key}`, seen: text });
   const seen = list(classes ? scope.seen : [...scope.seen, text]);
   world.runs.push({ ...run, label: `finally ${name}${scope.key}`, seen });

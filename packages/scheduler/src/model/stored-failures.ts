@@ -2,10 +2,10 @@
 // journal entries, each of which adds failures and forgets earlier ones.
 
 import { isCurrentRound, type Round } from "@mesh/jobs/internal";
-import type { WorkState } from "../../model/job-state.ts";
-import type { Entry, Origin, Position } from "../../model/journal-entries.ts";
-import { storedName } from "../../model/stored-names.ts";
-import type { Encoded } from "./replayed-error.ts";
+import type { Encoded } from "../errors/replayed-error.ts";
+import type { WorkState } from "./job-state.ts";
+import type { Entry, Origin, Position } from "./journal-entries.ts";
+import { storedName } from "./stored-names.ts";
 
 /** One journal entry, with the failures that were new when it was written. */
 interface Segment extends Round {

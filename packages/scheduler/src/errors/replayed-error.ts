@@ -2,15 +2,10 @@
 // have the same class and fields. `thrown.ts` stores errors for people, as text.
 
 import { JobSpecError } from "@mesh/jobs";
-import { isPrivateField, OMITTED, withoutCredentials } from "../../errors/credentials.ts";
-import {
-  ChildFailedError,
-  PermanentError,
-  StepTimeoutError,
-  StoreError,
-} from "../../errors/errors.ts";
-import { fieldOf, headlineOf } from "../../errors/thrown.ts";
-import { type ErrorClass, holdInstanceTests, onInstanceTest } from "../../model/instance-tests.ts";
+import { isPrivateField, OMITTED, withoutCredentials } from "./credentials.ts";
+import { ChildFailedError, PermanentError, StepTimeoutError, StoreError } from "./errors.ts";
+import { type ErrorClass, holdInstanceTests, onInstanceTest } from "./instance-tests.ts";
+import { fieldOf, headlineOf } from "./thrown.ts";
 
 /** JSON. An array is a value with its type; a field is its key, value and enumerability. */
 export type Encoded =
@@ -105,9 +100,12 @@ export function missingError(reason: string, decoding: Decoding): unknown {
   const text = "its error was not stored: call retry(id, { force: true }) to run the step again";
   const refuse = (): never => decoding.onFlaw({ text, isCertain: true }) as never;
   // `await` reads `then`, and Mesh tests an error for the symbols of its own classes.
-  const get = (_: object, key: PropertyKey): unknown =>
-    key === "then" || typeof key === "symbol" ? undefined : refuse();
-  return new Proxy(copy as object, { get, has: refuse, ownKeys: refuse });
+  const isField = (key: PropertyKey): boolean => typeof key === "string" && key !== "then";
+  return new Proxy(copy as object, {
+    get: (_, key) => (isField(key) ? refuse() : undefined),
+    has: (_, key) => isField(key) && refuse(),
+    ownKeys: refuse,
+  });
 }
 
 /** The name of the thrown value's class, if that cannot be replayed. */

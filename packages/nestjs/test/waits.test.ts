@@ -1,0 +1,42 @@
+import { setTimeout } from "node:timers/promises";
+import type { HandlerContext, Middleware, Scheduler } from "@mesh/scheduler";
+import { memoryStore } from "@mesh/scheduler/testing";
+import { Injectable, Scope } from "@nestjs/common";
+import { NestFactory } from "@nestjs/core";
+import { expect, it, onTestFinished } from "vitest";
+import { MeshModule, SCHEDULER, Work } from "../src/index.ts";
+
+it.each([
+  ["a singleton", Scope.DEFAULT],
+  ["a request-scoped provider", Scope.REQUEST],
+])("a deploy and a wait throw nothing into %s, and end its middleware", async (_, scope) => {
+  const seen: string[] = [];
+  const charging = Promise.withResolvers<void>();
+  @Injectable({ scope })
+  class Orders {
+    @Work("order")
+    async run({ step }: HandlerContext) {
+      try {
+        await step("charge", () => setTimeout(50, charging.resolve()));
+        await step("ship", () => seen.push("shipped"), { delaySeconds: 0.3 });
+      } catch {
+        seen.push("refunded");
+      }
+    }
+  }
+  const middleware: Middleware[] = [(_, next) => next().catch(({ code }) => seen.push(code))];
+  const store = memoryStore(Date.now);
+  const deploy = async () => {
+    const mesh = MeshModule.forRoot({ store, middleware, drainSeconds: 0, onEvent() {} });
+    const root = { module: class {}, imports: [mesh], providers: [Orders] };
+    return NestFactory.createApplicationContext(root, { logger: false, abortOnError: false });
+  };
+  const old = await deploy();
+  const { id } = await old.get<Scheduler>(SCHEDULER).enqueue({ work: "order" });
+  await charging.promise;
+  await old.close();
+  const next = await deploy();
+  onTestFinished(() => next.close());
+  const { status } = await next.get<Scheduler>(SCHEDULER).waitFor(id);
+  expect([status, seen]).toEqual(["succeeded", ["stopping", "snoozed", "shipped"]]);
+});

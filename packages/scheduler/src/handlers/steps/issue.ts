@@ -1,0 +1,120 @@
+// Makes the promise that a handler gets from a call of `step`, `children` or `receive`.
+
+import { quote } from "@mesh/input";
+import { PermanentError } from "../../errors/errors.ts";
+import { isInHandler } from "../../model/handler-frame.ts";
+import { inRegion, unseen } from "../../model/neutral-context.ts";
+import { realTimers } from "../../model/real-timers.ts";
+import { isInMiddleware, rejectAtDrop } from "../execution/drop.ts";
+import { warn } from "../execution/warnings.ts";
+import { hasLostBranch, isInLoser, useOf } from "./awaits.ts";
+import { changed, fail, noteReaction, suspend } from "./loop.ts";
+import type { Operation } from "./operation.ts";
+import { perform } from "./perform.ts";
+import type { Region } from "./promise-graph.ts";
+import { handled } from "./rejections.ts";
+import { originOf } from "./replay.ts";
+import {
+  callersOf,
+  haltOf,
+  mayNeedHooks,
+  type PendingOperation,
+  type StepsState,
+} from "./state.ts";
+
+const AFTER_RETURN = "was called after the handler had returned: await it";
+
+/** Starts the operation that `create` returns, unless the execution has ended or is halted. */
+export function issue(state: StepsState, name: string, create: () => Operation): Promise<never> {
+  const { execution, watcher, loop } = state;
+  if (execution.handlerStatus === "succeeded")
+    warn(execution, "stepNotAwaited", `a step or a wait ${AFTER_RETURN}`);
+  const callers = callersOf(state);
+  // A function that the handler does not await may have lost a race, which only hooks can tell.
+  if (mayNeedHooks(state) && !watcher.graph.staysComplete && !isInHandler()) {
+    watcher.open();
+    if (!watcher.graph.isComplete && callers.length === 0) suspend(state);
+  }
+  // A step that succeeded after the handler's end would count as the handling of every error.
+  const isOver = state.phase === "closed" || (state.phase === "closing" && callers.length === 0);
+  if (isOver || (loop.halt ?? execution.dropReason)) return holdCall(state, name);
+  try {
+    return begin(state, create(), callers) as Promise<never>;
+  } catch (error) {
+    fail(state, error);
+    return handled(Promise.reject(error));
+  }
+}
+
+function begin(
+  state: StepsState,
+  operation: Operation,
+  callers: readonly Region[],
+): Promise<unknown> {
+  const { outcomes, watcher } = state;
+  const { pending, issued } = outcomes;
+  const step = `the step ${quote(operation.stored)}`;
+  const isNested = callers.length > 0;
+  // A wait would end the function and its timer, and a step could outlast the timeout.
+  if (isNested && callers.every(({ hasTimeout }) => hasTimeout)) {
+    const fix = "move it out of that step, or give the timeout to the inner call";
+    throw new PermanentError(`${step} is inside a step with timeoutSeconds: ${fix}`);
+  }
+  const earlier = issued.get(operation.stored);
+  if (earlier) {
+    // The retry of a step issues the operations of its earlier try again.
+    if (isNested && earlier.item.callers.some(({ isRetried }) => isRetried)) {
+      earlier.item.callers = callers;
+      return earlier.promise;
+    }
+    // A loop may repeat a wait that has lost a race. It then continues the same wait.
+    const isLoser = pending.has(earlier.item.operation) && useOf(earlier.item.node) === "dropped";
+    if (operation.key !== undefined || (operation.mayWait && isLoser)) return earlier.promise;
+    throw new PermanentError(`${step} is used twice: give each step its own name, or a key`);
+  }
+  if (state.execution.completing) throw new Error(`${step} follows complete: move it before`);
+  const { promise, resolve, reject } = unseen(() => Promise.withResolvers());
+  void handled(promise);
+  if (isInMiddleware()) rejectAtDrop(state.execution, reject);
+  if (operation.mayWait) watcher.open();
+  const node = watcher.add(operation, promise);
+  const [origin, index] = [originOf(state, isNested), outcomes.count++];
+  const item: PendingOperation = {
+    operation,
+    node,
+    origin,
+    index,
+    issuedAt: realTimers.now(),
+    callers,
+    state: "opening",
+  };
+  outcomes.indexes.set(operation.stored, index);
+  noteReaction(state);
+  pending.set(operation, item);
+  issued.set(operation.stored, { item, promise });
+  // Clear only the promise-tracking region, so that a step keeps the caller's `AsyncLocalStorage`.
+  void inRegion(undefined, () => perform(state, item, [resolve, reject]));
+  return promise;
+}
+
+/** The result of a call that comes after the handler's end, or while its execution is halted. */
+export function holdCall(state: StepsState, name?: string): Promise<never> {
+  const { execution, watcher, loop, outcomes } = state;
+  const { promise, reject } = unseen(() => Promise.withResolvers<never>());
+  const node = watcher.add(undefined, promise);
+  const [caller, other] = callersOf(state);
+  if (caller && !other) caller.isHeld = true;
+  const reason = execution.dropReason ?? haltOf(state);
+  const isLeftBehind = isInLoser(node) || hasLostBranch(watcher.graph);
+  if (reason && isInMiddleware()) reject(reason);
+  else if (state.phase === "closing" && state.hasReturned && !reason && !isLeftBehind) {
+    // This error fails the Job, unless a race that has settled ignores it.
+    const error = new PermanentError(`the step ${quote(name)} ${AFTER_RETURN}`);
+    outcomes.rejections.add(error);
+    reject(error);
+    return promise;
+  }
+  loop.hasHeldCall = true;
+  changed(state);
+  return handled(promise);
+}
