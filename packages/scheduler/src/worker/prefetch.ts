@@ -13,7 +13,7 @@ import {
   checkStart,
   claimedRecord,
   hasTooManyUnstored,
-  releaseOf,
+  releaseUnstarted,
   unrecordedStart,
 } from "./reserved-jobs.ts";
 import { startLeased } from "./start.ts";
@@ -111,7 +111,7 @@ export function createPrefetch(worker: WorkerState): Prefetch {
     const wake = (): void => {
       for (const { record } of left) worker.wakeQueue(record.work);
     };
-    track(store.saveJobs(left.map(releaseOf)).then(wake));
+    track(releaseUnstarted(store, left).then(wake));
   };
   const watch = (): void => {
     const now = clock.elapsed();

@@ -3,10 +3,12 @@ import { deadlineOf } from "@mesh/jobs";
 import { decideStart } from "@mesh/jobs/internal";
 import type { Execution } from "../handlers/execution/execution.ts";
 import { awaitsDefaults } from "../jobs/late-defaults.ts";
-import { readJob } from "../model/job-state.ts";
-import type { JobRecord, JobWrite } from "../model/records.ts";
+import { isChild, notesOf, readJob } from "../model/job-state.ts";
+import { byKeyText, type JobRecord, type JobWrite, keyText } from "../model/records.ts";
 import { parseSpec } from "../model/spec.ts";
+import { withNotes } from "../model/writes.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
+import type { InternalStore } from "../stores/store.ts";
 import type { WorkerState } from "./state.ts";
 
 // Decides whether a reserved or claimed Job may start, and builds the records to start or release
@@ -79,4 +81,25 @@ export function claimedRecord(
  */
 export function releaseOf({ record }: Pick<ReservedJob, "record">): JobWrite {
   return { before: record, next: { ...record, version: record.version + 1 } };
+}
+
+/**
+ * Releases reserved Jobs that have not started. A child that was cancelled meanwhile loses its note
+ * of this reservation, so that the retry of its parent need not wait for a result.
+ */
+export async function releaseUnstarted(
+  store: InternalStore,
+  jobs: readonly Pick<ReservedJob, "record">[],
+): Promise<void> {
+  const saved = byKeyText(await store.saveJobs(jobs.map(releaseOf)));
+  const changed = jobs.flatMap(({ record }) =>
+    isChild(record) && !saved.has(keyText(record)) ? record : [],
+  );
+  if (changed.length === 0) return;
+  const known = byKeyText(changed);
+  const noted = (await store.loadJobs(changed)).filter(
+    (job) => notesOf(job).reservedUntil === known.get(keyText(job))?.reservedUntil,
+  );
+  const writes = noted.map((record) => withNotes(releaseOf({ record }), {}));
+  if (writes.length > 0) await store.saveJobs(writes);
 }

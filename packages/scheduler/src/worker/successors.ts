@@ -4,7 +4,13 @@ import type { AttemptEnding } from "../jobs/transitions.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
 import { waitLimitMs } from "./pace.ts";
 import type { Queue } from "./queues.ts";
-import { checkStart, hasTooManyUnstored, releaseOf, unrecordedStart } from "./reserved-jobs.ts";
+import {
+  checkStart,
+  hasTooManyUnstored,
+  releaseOf,
+  releaseUnstarted,
+  unrecordedStart,
+} from "./reserved-jobs.ts";
 import type { ActiveExecution, WorkerState } from "./state.ts";
 
 // Under a global limit, a slot would be empty for a round trip after each execution. So the worker
@@ -83,7 +89,7 @@ export function releaseSuccessors(worker: WorkerState, queue: Queue): void {
   for (const { job } of released) {
     const write = releaseOf(job);
     const settle = (isStored: boolean): void => {
-      if (!isStored) worker.track(worker.runtime.store.saveJobs([write]));
+      if (!isStored) worker.track(releaseUnstarted(worker.runtime.store, [job]));
     };
     worker.write({ write, kind: "other", settle });
   }

@@ -1,6 +1,7 @@
 import { setTimeout } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
 import { type EnqueuedJob, type HandlerContext, PermanentError } from "../../src/index.ts";
+import { releaseUnstarted } from "../../src/worker/reserved-jobs.ts";
 import { reserveJobs } from "../support/claims.ts";
 import { serviceOn } from "../support/dashboard.ts";
 import type { StoreAt } from "./flow.ts";
@@ -246,7 +247,10 @@ function editedChildren(storeAt: StoreAt): void {
 }
 
 function prefetchedChild(storeAt: StoreAt): void {
-  it("is not reopened before its reservation would have expired", async () => {
+  it.each([
+    ["would have expired", false, ["cancelled", "cancelled", "pending"]],
+    ["is released", true, ["cancelled", "pending", "pending"]],
+  ])("is not reopened before its reservation %s", async (_, isReleased, expected) => {
     const parent = ({ children }: HandlerContext) =>
       children("parts", [
         { work: "part", id: "slow" },
@@ -256,7 +260,12 @@ function prefetchedChild(storeAt: StoreAt): void {
     await scheduler.enqueue({ work: "parent", id: "p" });
     await scheduler.runDue();
     await scheduler.cancel("bad");
-    await reserveJobs(store, { works: ["part"], worker: "stalled", limit: 1, leaseMs: 30_000 });
+    const reserved = await reserveJobs(store, {
+      works: ["part"],
+      worker: "stalled",
+      limit: 1,
+      leaseMs: 30_000,
+    });
     const statusAfter = async (ms: number) => {
       clock.now += ms;
       await scheduler.runDue();
@@ -265,7 +274,9 @@ function prefetchedChild(storeAt: StoreAt): void {
     // The cancellation waits in real time for the stalled worker.
     while ((await statusAfter(0)) !== "cancelled") await setTimeout(10);
     await scheduler.retry("p");
-    const statuses = [await statusAfter(0), await statusAfter(29_999), await statusAfter(1)];
-    expect(statuses).toEqual(["cancelled", "cancelled", "pending"]);
+    const statuses = [await statusAfter(0)];
+    if (isReleased) await releaseUnstarted(store, reserved);
+    statuses.push(await statusAfter(29_999), await statusAfter(1));
+    expect(statuses).toEqual(expected);
   });
 }
