@@ -103,7 +103,7 @@ inChromium("the Jobs in the dashboard", () => {
     await button(page, "Retry 2 Jobs").click();
     await waitForText(page, "in 2, a later step may have undone earlier ones");
     await button(page, "Retry all matching").click();
-    await page.getByLabel(/^Also continue Jobs/).check();
+    await page.getByLabel(/^Retry anyway/).check();
     await button(page, "Retry 2 Jobs").click();
     await expect.poll(() => statusOf("c"), POLL).toBe("pending");
   });

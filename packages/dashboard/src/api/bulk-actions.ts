@@ -104,7 +104,7 @@ function effectOf(verb: Verb, { statuses, hasQueue, isFilter }: Scope): string {
 const FORCE: Field = {
   name: "force",
   type: "checkbox",
-  label: "Also continue Jobs in which a later step may have undone earlier ones",
+  label: "Retry anyway if a step may have undone others, or children have changed",
 };
 
 interface Step {

@@ -105,7 +105,7 @@ function enqueueFrom<Result>(
   options: EnqueueOptions = {},
 ): Promise<Result> {
   const { runtime, record, steps } = execution;
-  if (steps?.isHalted()) return options?.transaction ? refuseInTransaction(call) : steps.hold();
+  if (steps?.isInert()) return options?.transaction ? refuseInTransaction(call) : steps.hold();
   const namespace = options?.namespace ?? record.namespace;
   const own = isPlainMap(options) ? { ...options, namespace } : options;
   const send = (given: EnqueueOptions) =>
@@ -186,7 +186,7 @@ const snoozeShape = /* @__PURE__ */ mapOf(
 function snooze(execution: Execution, options: Parameters<Functions["snooze"]>[0]): Snoozed {
   const steps = stepsOf(execution);
   check(options, snoozeShape, "snooze received invalid options");
-  if (steps.isHalted()) return SNOOZE as Snoozed;
+  if (steps.isInert()) return SNOOZE as Snoozed;
   const { store } = execution.runtime;
   const delayMs = durationMs(options.seconds);
   execution.snooze = {
@@ -201,7 +201,7 @@ function snooze(execution: Execution, options: Parameters<Functions["snooze"]>[0
 
 async function complete(execution: Execution, options: CompleteOptions): Promise<never> {
   const steps = stepsOf(execution);
-  if (steps.isHalted() || steps.isSuspended()) return refuseInTransaction("complete");
+  if (steps.isInert() || steps.isSuspended()) return refuseInTransaction("complete");
   const checked = isPlainMap(options)
     ? { ...options, result: parseNow(execution, "result", options.result) }
     : options;

@@ -18,14 +18,16 @@ interface Version {
   readonly index: number;
   /** The JSON of `id`, `unique` and each part of the input, by path. */
   readonly fields: ReadonlyMap<string, string>;
+  /** The names in each object inside the input, by path. */
+  readonly names: ReadonlyMap<string, ReadonlySet<string>>;
   /** The handler and group, which only decide between otherwise equal candidates. */
   readonly target: string;
 }
 
 /**
- * Completes a match of equal lists' lengths. A Job is the same child if its `id`, its `unique` key
- * and every input field that both versions have are equal. Returns the index in the first list for
- * each Job, or else what has changed. `jobs` name their handlers.
+ * Finds the children for the Jobs that `exact` has left unmatched. A Job is the same child if its
+ * `id`, its `unique` key and every input field that both versions have are equal. Returns the index
+ * in the first list for each Job, or else what has changed. `jobs` name their handlers.
  */
 export async function matchEdited(
   store: InternalStore,
@@ -45,10 +47,10 @@ export async function matchEdited(
     all.every(({ fields }) => fields.has(path)),
   );
   const keyOf = ({ fields }: Version): string => shared.map((path) => fields.get(path)).join("\n");
-  const free = Map.groupBy(stored, keyOf);
+  const free = Map.groupBy(stored.toSorted(byDetail), keyOf);
   const indexes = [...exact];
   for (const needsTarget of [true, false]) {
-    for (const job of edited.filter(({ index }) => indexes[index] === undefined)) {
+    for (const job of edited.filter(({ index }) => indexes[index] === undefined).sort(byDetail)) {
       const candidates = free.get(keyOf(job)) ?? [];
       const at = candidates.findIndex(
         (one) => (!needsTarget || one.target === job.target) && !changedField(one, job),
@@ -62,6 +64,9 @@ export async function matchEdited(
   const rival = left.find(({ index }) => index === job.index) ?? (left[0] as Version);
   return `jobs[${job.index}].${changedField(rival, job)} has changed`;
 }
+
+/** A Job with few fields is compatible with many, so it is matched last. */
+const byDetail = (a: Version, b: Version): number => b.fields.size - a.fields.size;
 
 /** The wanted children of the call that still exist, in their first order. */
 async function loadVersions(
@@ -97,18 +102,28 @@ function versionOf(
   index: number,
 ): Version {
   const fields = new Map<string, string>();
+  const names = new Map<string, ReadonlySet<string>>();
   const add = (path: string, value: unknown): void => {
     const isNested = typeof value === "object" && value !== null;
     // Items are no fields: a longer list is another value.
     const shape = Array.isArray(value) ? `[${value.length}]` : "{}";
     fields.set(path, isNested ? shape : JSON.stringify(value));
+    if (isNested && shape === "{}" && path !== "input")
+      names.set(path, new Set(Object.keys(value)));
     for (const [key, inner] of isNested ? Object.entries(value) : [])
       add(Array.isArray(value) ? `${path}[${key}]` : `${path}.${key}`, inner);
   };
   const json = JSON.stringify({ id: id ?? null, unique: unique ?? null, input });
   for (const [path, value] of Object.entries(JSON.parse(json))) add(path, value);
-  return { index, fields, target: JSON.stringify([work, group]) };
+  return { index, fields, names, target: JSON.stringify([work, group]) };
 }
 
-const changedField = (a: Version, b: Version): string | undefined =>
-  a.fields.keys().find((path) => b.fields.has(path) && b.fields.get(path) !== a.fields.get(path));
+/** An inner object may gain or lose fields. One that does both is another value, as a cart is. */
+function changedField(a: Version, b: Version): string | undefined {
+  return a.fields.keys().find((path) => {
+    if (!b.fields.has(path)) return false;
+    const [own, other] = [a.names.get(path), b.names.get(path)];
+    if (own && other) return !own.isSubsetOf(other) && !own.isSupersetOf(other);
+    return a.fields.get(path) !== b.fields.get(path);
+  });
+}

@@ -1,11 +1,10 @@
 // A *note* is what one write of a Job tells its next reader. Notes are stored in the `history`
-// column beside the Job's state, and its next transition drops them.
+// column beside the Job's state, and its next transition drops all but `forced`.
 
 import { type Instant, quote } from "@mesh/input";
 import type { Refusals } from "@mesh/jobs/internal";
 import type { RetryDoubt } from "@mesh/views";
 
-/** A write has one of these. */
 export interface JobNotes {
   /** For a Job whose last execution ended with a `RateLimitError`. */
   readonly refusals?: Refusals | undefined;
@@ -13,7 +12,7 @@ export interface JobNotes {
   readonly reportedUpTo?: number | undefined;
   /** For a failed Job: what only the operator can decide about its retry. */
   readonly doubt?: RetryDoubt | undefined;
-  /** For a Job that `force` has reopened. `repeats` is the `order` of a failure to forget. */
+  /** From a forced retry until the Job ends. `repeats` is the `order` of a failure to forget. */
   readonly forced?: { readonly repeats?: number | undefined } | undefined;
   /** For a child that was cancelled while it was prefetched: a result may arrive until then. */
   readonly reservedUntil?: Instant | undefined;

@@ -16,13 +16,13 @@ export interface ReceivedOutcome extends Pick<Origin, "after" | "isNested"> {
 /** How a handler, or the function of a step, has failed. */
 export interface Thrown {
   readonly error: unknown;
-  /** `prompt` if it threw right after an outcome, and `imposed` if Mesh has ended it. */
+  /** `prompt` right after an outcome, `later` after other work, `imposed` if not its own error. */
   readonly timing: "prompt" | "later" | "imposed";
 }
 
 /**
  * The sequence numbers of the failures that run again even though a later call has succeeded: the
- * causes of the error, and those of a loop that ends with an error of the handler's own.
+ * causes of the error, or else those of a loop after which no other call has ended.
  */
 export function failuresToRepeat(
   received: readonly ReceivedOutcome[],
@@ -31,7 +31,7 @@ export function failuresToRepeat(
   const causes = causesOf(error);
   const isInFailedLoop = (failed: ReceivedOutcome): boolean => {
     const peers = received.filter(({ isNested }) => isNested === failed.isNested);
-    const isOwn = !peers.some(({ failure }) => failure && failure.error === error);
+    const isOwn = !peers.some(({ failure }) => failure && causes.has(failure.error));
     const hasMovedOn = peers.some((one) => one.after >= failed.order && !isSameCall(one, failed));
     if (timing === "imposed" || !isOwn || hasMovedOn) return false;
     // A loop that stops at its first success is a fallback, as from one card to the next. An error

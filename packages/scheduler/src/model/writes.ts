@@ -253,13 +253,20 @@ export function withResult(
   return { ...write, next: { ...write.next, result } };
 }
 
+/** Replaces the notes of the Job that the write stores, but keeps `forced`. */
 export function withNotes<Write extends JobWrite | undefined>(
   write: Write,
   notes: JobNotes | undefined,
 ): Write {
   if (notes === undefined || write?.next?.history === undefined) return write;
-  const { job, tasks, snooze } = JSON.parse(write.next.history);
-  const history = JSON.stringify({ ...notes, snooze, job, tasks });
+  const { job, tasks, snooze, forced } = JSON.parse(write.next.history);
+  const history = historyText(
+    { v: 1, job: { ...job, snooze }, tasks },
+    {
+      ...notes,
+      forced: notes.forced ?? forced,
+    },
+  );
   return { ...write, next: { ...write.next, history } };
 }
 
@@ -328,7 +335,7 @@ function nextRecord(
     worker: isOnWorker ? record.worker : undefined,
     claimedAt: undefined,
     endedAt: undefined,
-    history: historyText(state),
+    history: historyText(state, isTerminalJob(status) ? {} : { forced: notesOf(record).forced }),
   };
 }
 

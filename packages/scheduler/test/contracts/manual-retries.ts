@@ -164,7 +164,8 @@ function editedChildren(storeAt: StoreAt): void {
   async function deploy(before: List, after: List) {
     let list = before;
     let caught = 0;
-    async function parent({ children, step }: HandlerContext) {
+    async function parent({ children, step, snooze, snoozes, attempt }: HandlerContext) {
+      if (attempt > 1 && snoozes === 0) return snooze({ seconds: 1 });
       const jobs = list.map((job) => ({ work: "echo", delaySeconds: 60, ...job }));
       const outcomes = await children("files", jobs).catch((error) => {
         caught += 1;
@@ -176,7 +177,7 @@ function editedChildren(storeAt: StoreAt): void {
     const echo = ({ input }: HandlerContext) => input ?? null;
     const service = await serviceOn(storeAt, { work: { parent, echo, other: echo } });
     const run = async () => {
-      for (let round = 0; round < 3; round += 1) {
+      for (let round = 0; round < 4; round += 1) {
         service.clock.now += 60_000;
         await service.scheduler.runDue();
       }
@@ -200,6 +201,12 @@ function editedChildren(storeAt: StoreAt): void {
       inputs({ rows: [a] }),
       inputs({ rows: [{ ...a, n: 1 }] }),
       [{ rows: [a] }],
+    ],
+    [
+      "a new field beside an optional one, in another order",
+      inputs(a, { ...a, size: 1 }),
+      inputs({ ...a, size: 1, n: 1 }, { ...a, n: 1 }),
+      [{ ...a, size: 1 }, a],
     ],
     ["a first input", [{}], inputs(a), [null]],
     ["a new handler and option", inputs(a), [{ input: a, work: "other", group: "g" }], [a]],
@@ -225,6 +232,7 @@ function editedChildren(storeAt: StoreAt): void {
     ["jobs[1].input.file", inputs(a, b), inputs(a, { file: "c", n: 1 })],
     ["jobs[0].input", inputs(0, 1), inputs(2, 3)],
     ["jobs[0].input.rows", inputs({ rows: [1] }), inputs({ rows: [1, 2] })],
+    ["jobs[0].input.cart", inputs({ cart: { apple: 1 } }), inputs({ cart: { pear: 1 } })],
     ["jobs[0].id", [{ input: a }], [{ input: a, id: "c" }]],
     ["jobs[0].unique", [{ input: a, unique: "x" }], [{ input: a, unique: "y" }]],
   ])("fail if %s changes, until force pairs them by position", async (field, before, after) => {

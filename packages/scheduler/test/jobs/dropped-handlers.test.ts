@@ -191,17 +191,41 @@ describe.each(EVERY_TRACKING)("%s", (tracking, schedulerOf) => {
     expect([await test.job(id), (await test.counts()).other]).toEqual([before, undefined]);
   });
 
-  it("the failure of one function throws nothing into another", async () => {
-    const blocks: string[] = [];
-    const { run } = await schedulerOf((context) => {
-      const { step } = context;
-      const ship = async () => [
-        await step("pack", () => setTimeout(20)),
-        await step("ship", () => {}),
-      ];
-      return Promise.all([guarded(ship, blocks)(context), step("pay", () => Promise.reject(1))]);
-    });
-    expect([(await run()).status, blocks]).toEqual(["failed", []]);
+  it.each(["fails", "catches that"])(
+    "a shared lock is released if a step fails beside it, and the handler %s",
+    async (how) => {
+      let lock: Promise<unknown> = Promise.resolve();
+      const ran: string[] = [];
+      const { run } = await schedulerOf(async ({ step, input }) => {
+        if (input === "own lock") lock = Promise.resolve();
+        const send = (key: string) => () =>
+          step("send", () => (input === key ? Promise.reject(1) : ran.push(key)), { key });
+        const all = Promise.all([..."abc"].map((key) => (lock = lock.then(send(key), send(key)))));
+        await (how === "fails" ? all : all.catch(() => {}));
+      });
+      // Only an unwatched first Job is dropped, and keeps its lock.
+      await run("own lock");
+      await run("a");
+      await lock.catch(() => {});
+      ran.length = 0;
+      expect([(await run()).status, ran]).toEqual(["succeeded", ["a", "b", "c"]]);
+    },
+    5_000,
+  );
+
+  it("a failure starts nothing more while slow middleware ends", async () => {
+    const ran: string[] = [];
+    const rollBack: Middleware = (_, next) => next().finally(() => setTimeout(60));
+    const handler = ({ step }: HandlerContext) =>
+      Promise.all([
+        (async () => [await step("later", () => ran.push("later"), { delaySeconds: 3_600 })])(),
+        step("pack", () => setTimeout(20)).then(() => step("ship", () => ran.push("ship"))),
+        step("pay", () => Promise.reject(new Error("declined"))),
+      ]);
+    const { run, test } = await schedulerOf(handler, { middleware: [rollBack] });
+    const { id, status } = await run();
+    expect([status, test.now.getTime(), ran]).toEqual(["failed", 0, []]);
+    expect(await test.retry(id)).toBe(true);
   });
 
   it("the loser of a race gets the result of a step that outlasts its Job", async () => {
@@ -238,12 +262,16 @@ describe.each(EVERY_TRACKING)("%s", (tracking, schedulerOf) => {
     },
   );
 
-  it("a cancellation is thrown from a pending wait", async () => {
+  it.each<[string, Body]>([
+    ["wait", ({ receive }) => receive("go", DAY)],
+    ["snooze", ({ step, snooze }) => step("poll", () => snooze({ seconds: 60 }))],
+  ])("a cancellation is thrown from a pending %s", async (_, wait) => {
     const blocks: string[] = [];
     const { run, test } = await schedulerOf(
-      guarded(({ id, step, receive, signal }): unknown => {
+      guarded((context): unknown => {
+        const { id, step, signal } = context;
         const cancel = () => Promise.all([once(signal, "abort"), test.cancel(id)]).then(() => {});
-        return Promise.all([receive("go", DAY), step("cancel", () => setTimeout(5).then(cancel))]);
+        return Promise.all([wait(context), step("cancel", () => setTimeout(5).then(cancel))]);
       }, blocks),
     );
     expect([(await run()).status, blocks]).toEqual(["cancelled", ["catch cancelled", "finally"]]);

@@ -1,7 +1,7 @@
 // When a failed step runs again, and what a replay of its error may not do.
 import { setTimeout } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
-import { type HandlerContext, RateLimitError } from "../../src/index.ts";
+import { type HandlerContext, type Middleware, RateLimitError } from "../../src/index.ts";
 import { EVERY_TRACKING } from "../support/one-handler.ts";
 
 const DAY = { timeoutSeconds: 86_400 };
@@ -113,6 +113,8 @@ describe.each(EVERY_TRACKING)("%s", (_, schedulerOf) => {
       if (failures > 0) throw new Error(`${failures} mails failed`);
     };
 
+    let wraps = 0;
+
     /** The key `a` fails once, and so does `outage`. */
     it.each<
       [
@@ -153,6 +155,24 @@ describe.each(EVERY_TRACKING)("%s", (_, schedulerOf) => {
         "a b c report report",
       ],
       [
+        "keeps its failure if the handler names another cause",
+        async (mail, _, __, step) => {
+          await mail("a").catch(() => mail("b"));
+          await step("mail", () => Promise.reject(1), { key: "c" }).catch((cause) => {
+            if (wraps++ % 2 === 0) throw new Error("no", { cause });
+          });
+        },
+        "a b",
+      ],
+      [
+        "keeps its failure after a rate limit",
+        (mail) =>
+          count(mail, "abc").catch(() => {
+            if (wraps++ % 2 === 0) throw new RateLimitError({ seconds: 1 });
+          }),
+        "a b c",
+      ],
+      [
         "that has found a fallback keeps it if a query fails",
         (mail, outage) =>
           mail("a")
@@ -169,7 +189,8 @@ describe.each(EVERY_TRACKING)("%s", (_, schedulerOf) => {
         const mail: Mail = (key) => context.step("mail", send(key), { key });
         return body(mail, outage, runner(context), context.step);
       };
-      const { run } = await schedulerOf(handler, { defaults: { backoffLimit: 1 } });
+      const middleware: Middleware[] = [(_, next) => next().finally(() => setTimeout(2))];
+      const { run } = await schedulerOf(handler, { defaults: { backoffLimit: 1 }, middleware });
       expect([(await run()).status, calls.join(" ")]).toEqual(["succeeded", expected]);
     });
   });

@@ -13,13 +13,14 @@ const fail = () => Promise.reject(new Error(DOWN));
 const slow = () => setTimeout(40);
 const never = () => new Promise(() => {});
 
-/** Vitest fails the run at any unhandled rejection, also one that Mesh turns into a failure. */
+const runnersListeners = process.listeners("unhandledRejection");
+
+/** On Bun, Vitest also hears a rejection that Mesh turns into a failure, and fails the run. */
 function withoutRunnersListeners(): void {
-  const listeners = process.listeners("unhandledRejection");
-  process.removeAllListeners("unhandledRejection");
-  onTestFinished(() => {
-    for (const listener of listeners) process.on("unhandledRejection", listener);
-  });
+  for (const listener of isBun ? runnersListeners : []) {
+    process.off("unhandledRejection", listener);
+    onTestFinished(() => void process.on("unhandledRejection", listener));
+  }
 }
 
 describe.each(EVERY_TRACKING)("%s", (tracking, schedulerOf) => {
@@ -112,7 +113,6 @@ describe.each(EVERY_TRACKING)("%s", (tracking, schedulerOf) => {
     withoutRunnersListeners();
     const { run, warnings } = await schedulerOf(async ({ step }) => void (await body(step)));
     expect([(await run()).status, warnings()]).toEqual(["succeeded", []]);
-    expect(process.listenerCount("unhandledRejection")).toBe(0);
   });
 
   it.skipIf(isBun || tracking === "without hooks")(

@@ -22,6 +22,9 @@ export function untilDropped(execution: Execution, run: () => Promise<unknown>):
   return new Promise((resolve, reject) => {
     if (execution.dropReason !== undefined) return reject(execution.dropReason);
     rejectAtDrop(execution, reject);
-    inMiddleware.run(false, run).then(resolve, reject);
+    inMiddleware.run(false, run).then(resolve, (error: unknown) => {
+      execution.steps?.noteThrow();
+      reject(error);
+    });
   });
 }

@@ -74,7 +74,9 @@ export interface Supervisor {
 export interface Steps extends Pick<HandlerContext, "children" | "receive"> {
   step(name: string, run: (context: StepContext) => unknown, options?: StepOptions): Promise<never>;
   /** Whether the handler can change nothing: it is dropped, or a `fatal` error has failed it. */
-  isHalted(): boolean;
+  isInert(): boolean;
+  /** Called when the handler throws to its middleware. Its other functions then start nothing. */
+  noteThrow(): void;
   /** The result of a call that is not made: it stays pending, unless middleware has made it. */
   hold(): Promise<never>;
   /** Whether the Job is about to wait. */

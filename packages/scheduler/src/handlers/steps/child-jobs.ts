@@ -59,7 +59,7 @@ export async function indexesOf(list: Omit<List, "indexes">): Promise<List["inde
   const { store, definitions } = execution.runtime;
   const entry = journal.get(stored);
   if (entry === undefined) return undefined;
-  const { call, count, budget } = entry.value as Created;
+  const { call, count, budget: createdIn } = entry.value as Created;
   // An entry without fingerprints is from an earlier release, so only the length can be compared.
   if (entry.items === undefined && jobs?.length === count) return undefined;
   const exact = firstIndexesOf(items, entry.items ?? "?");
@@ -75,7 +75,8 @@ export async function indexesOf(list: Omit<List, "indexes">): Promise<List["inde
     matchEdited(store, { parent: execution.record, call }, named, exact),
   );
   if (typeof found !== "string") return found;
-  if (journal.isForced && budget < list.budget) return undefined;
+  // The operator has not decided for children that were created after the retry.
+  if (isForced(execution) && createdIn < list.budget) return undefined;
   const deploy = "if a deploy changed it, retry(id, { force: true }) pairs the Jobs by position";
   const message = `${what}: ${found}. If the list comes from changing data, ${fix}; ${deploy}`;
   throw fatal(new PermanentError(message), { kind: "changedChildren" });
@@ -128,7 +129,7 @@ export async function runAgain(list: List, created: Created): Promise<Obstacle |
         deadlineSeconds,
         includesCancelled: true,
       } as const;
-      const notes = list.journal.isForced ? forcedAfter(notesOf(child)) : undefined;
+      const notes = isForced(execution) ? forcedAfter(notesOf(child)) : undefined;
       return withNotes(retryWrite(child, event, retention), notes) ?? [];
     });
     if (writes.length < page.length) return STOPPING;
@@ -152,12 +153,14 @@ export async function runAgain(list: List, created: Created): Promise<Obstacle |
   );
 }
 
+const isForced = ({ record }: Execution): boolean => notesOf(record).forced !== undefined;
+
 const PAGE = 100;
 const STOPPING: Obstacle = { reason: "a cancelled child must run again, and has not stopped yet" };
 
 /** Looks at all children before any is reopened. Throws if one of them needs `force`. */
 async function checkReopening(
-  { execution, journal, label }: List,
+  { execution, label }: List,
   pages: readonly (readonly JobKey[])[],
 ): Promise<Obstacle | undefined> {
   const { store } = execution.runtime;
@@ -166,7 +169,7 @@ async function checkReopening(
     for (const child of await duringOutage(execution, () => store.loadJobs(page))) {
       const { doubt, reservedUntil = 0 } = notesOf(child);
       until = Math.max(until, reservedUntil);
-      const why = !journal.isForced && whyRefused(doubt);
+      const why = !isForced(execution) && whyRefused(doubt);
       if (!why) continue;
       const message = `${label}: the child ${child.id} was not retried: ${why}`;
       throw fatal(new PermanentError(message), doubt);

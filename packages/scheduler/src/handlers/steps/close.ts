@@ -18,6 +18,7 @@ import {
   type PendingOperation,
   pendingOf,
   type StepsState,
+  timingOf,
   workingOf,
 } from "./state.ts";
 
@@ -26,14 +27,16 @@ export async function close(
   ending: { readonly error?: unknown } | undefined,
 ): ReturnType<Steps["close"]> {
   const { execution, outcomes, loop } = state;
-  const isRefused = rateLimitOf(ending?.error) !== undefined;
+  const isRateLimit = rateLimitOf(ending?.error) !== undefined;
   // A worker that stops does not count a failure, also of an execution that has only replayed its
   // operations.
   if (ending) outcomes.signal ??= signalOf(execution);
   const isDone = (): boolean => !ending && !snoozeOf(execution) && !loop.halt;
   const mistake = loop.halt ? undefined : detourOf(state);
-  const thrown = { error: ending?.error, timing: timingOf(state) };
-  if (!isDone() && !isRefused && !loop.halt && !mistake) warnIfStuck(state, thrown);
+  const isOwnError = ending && !isRateLimit && !outcomes.signal?.aborted;
+  const timing = isOwnError ? (state.thrownTiming ?? timingOf(state)) : "imposed";
+  const thrown: Thrown = { error: ending?.error, timing };
+  if (!isDone() && !isRateLimit && !loop.halt && !mistake) warnIfStuck(state, thrown);
   const untilIdle = (phase: StepsState["phase"]): Promise<void> =>
     new Promise((onIdle) => changed(Object.assign(state, { phase, onIdle })));
   if (!ending && !mistake && !loop.halt && pendingOf(state).some(isWait))
@@ -48,11 +51,12 @@ export async function close(
   const ignored = [...(await outcomes.rejections.close()), ...unfinished];
   state.phase = "closed";
   releaseInstanceTests(execution);
-  const own = isDone() ? (isCutOff() ? [outcomes.signal?.reason] : ignored) : [];
+  const unhandled = isCutOff() ? [outcomes.signal?.reason] : ignored;
+  const own = isDone() ? unhandled : [];
   // `late` is the `PermanentError` of an operation that the handler did not wait for. After a rate
   // limit the handler runs again, so ignore that error if the handler may catch it then.
   const { failures, late } = outcomes;
-  const uncaught = isRefused && late?.mayBeCaught ? undefined : late?.error;
+  const uncaught = isRateLimit && late?.mayBeCaught ? undefined : late?.error;
   const lateError =
     mistake ??
     uncaught ??
@@ -61,25 +65,20 @@ export async function close(
   const error = lateError ? { errors: [lateError, ...own] } : thrown.error;
   try {
     if (!lateError && unmet) await failures?.save();
-    else if (!isRefused && isStopping(state)) await failures?.save();
+    else if (!isRateLimit && isStopping(state)) await failures?.save();
     else if (ending || lateError) {
       // The forgotten steps run again, which only a failure that counts may cause.
       if (execution.stage === "running") execution.stage = "failing";
-      const timing = lateError ? "imposed" : thrown.timing;
-      await failures?.forget(outcomes.received, { error, timing }, isRefused);
+      const cause: Thrown = lateError ? { error, timing: "imposed" } : thrown;
+      await failures?.forget(outcomes.received, cause, isRateLimit);
     }
-  } catch (error) {
-    return { lateError: lateError ?? (ending && !isRefused ? undefined : error) };
+  } catch (storeError) {
+    return { lateError: lateError ?? (ending && !isRateLimit ? undefined : storeError) };
   }
   if (unmet && !lateError) return { unmet, notes: { reportedUpTo: reportedUpTo(state, unmet) } };
   const steps = (ending ?? lateError) ? findStepAfterFailure(outcomes.received, error) : undefined;
   const doubt = doubtOf(lateError) ?? (steps && { kind: "stepAfterFailure" as const, ...steps });
   return { lateError, notes: doubt && { doubt } };
-}
-
-function timingOf({ outcomes, loop }: StepsState): Thrown["timing"] {
-  if (outcomes.signal?.aborted) return "imposed";
-  return loop.isReacting ? "prompt" : "later";
 }
 
 /** What follows the last outcome is new after a snooze, because `snoozes` has changed. */

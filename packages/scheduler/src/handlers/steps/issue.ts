@@ -7,12 +7,12 @@ import { inRegion, unseen } from "../../model/neutral-context.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import { isInMiddleware, rejectAtDrop } from "../execution/drop.ts";
 import { warn } from "../execution/warnings.ts";
-import { hasLostBranch, isInLoser, useOf } from "./awaits.ts";
+import { isInLoser, isRace, useOf } from "./awaits.ts";
 import { changed, fail, noteReaction, suspend } from "./loop.ts";
 import type { Operation } from "./operation.ts";
 import { perform } from "./perform.ts";
-import type { Region } from "./promise-graph.ts";
-import { handled } from "./rejections.ts";
+import type { Node, Region } from "./promise-graph.ts";
+import { handled, ignoreIfUnhandled } from "./rejections.ts";
 import { originOf } from "./replay.ts";
 import {
   callersOf,
@@ -23,6 +23,8 @@ import {
 } from "./state.ts";
 
 const AFTER_RETURN = "was called after the handler had returned: await it";
+/** Ends a loop that catches each error and calls again. */
+const MAX_CALLS = 20_000;
 
 /** Starts the operation that `create` returns, unless the execution has ended or is halted. */
 export function issue(state: StepsState, name: string, create: () => Operation): Promise<never> {
@@ -36,8 +38,9 @@ export function issue(state: StepsState, name: string, create: () => Operation):
     if (!watcher.graph.isComplete && callers.length === 0) suspend(state);
   }
   // A step that succeeded after the handler's end would count as the handling of every error.
-  const isOver = state.phase === "closed" || (state.phase === "closing" && callers.length === 0);
-  if (isOver || (loop.halt ?? execution.dropReason)) return holdCall(state, name);
+  const hasEnded = state.phase === "closing" || (state.thrownTiming && !isInMiddleware());
+  const isOver = state.phase === "closed" || (hasEnded && callers.length === 0);
+  if (isOver || (loop.halt ?? execution.dropReason)) return skipCall(state, name);
   try {
     return begin(state, create(), callers) as Promise<never>;
   } catch (error) {
@@ -75,7 +78,8 @@ function begin(
   if (state.execution.completing) throw new Error(`${step} follows complete: move it before`);
   const { promise, resolve, reject } = unseen(() => Promise.withResolvers());
   void handled(promise);
-  if (isInMiddleware()) rejectAtDrop(state.execution, reject);
+  const isOfMiddleware = isInMiddleware();
+  if (isOfMiddleware) rejectAtDrop(state.execution, reject);
   if (operation.mayWait) watcher.open();
   const node = watcher.add(operation, promise);
   const [origin, index] = [originOf(state, isNested), outcomes.count++];
@@ -86,6 +90,7 @@ function begin(
     index,
     issuedAt: realTimers.now(),
     callers,
+    isOfMiddleware,
     state: "opening",
   };
   outcomes.indexes.set(operation.stored, index);
@@ -97,24 +102,37 @@ function begin(
   return promise;
 }
 
-/** The result of a call that comes after the handler's end, or while its execution is halted. */
-export function holdCall(state: StepsState, name?: string): Promise<never> {
+/**
+ * The result of a call that is not made. It stays pending while the execution is halted, and in the
+ * loser of a race. After the handler's own end it rejects, so that a limiter gets its slot back.
+ */
+export function skipCall(state: StepsState, name?: string): Promise<never> {
   const { execution, watcher, loop, outcomes } = state;
   const { promise, reject } = unseen(() => Promise.withResolvers<never>());
   const node = watcher.add(undefined, promise);
-  const [caller, other] = callersOf(state);
-  if (caller && !other) caller.isHeld = true;
   const reason = execution.dropReason ?? haltOf(state);
-  const isLeftBehind = isInLoser(node) || hasLostBranch(watcher.graph);
   if (reason && isInMiddleware()) reject(reason);
-  else if (state.phase === "closing" && state.hasReturned && !reason && !isLeftBehind) {
-    // This error fails the Job, unless a race that has settled ignores it.
-    const error = new PermanentError(`the step ${quote(name)} ${AFTER_RETURN}`);
-    outcomes.rejections.add(error);
+  else if (!reason && !mayHaveLost(state, node) && ++outcomes.count < MAX_CALLS) {
+    const step = `the step ${quote(name)}`;
+    const error = state.hasReturned
+      ? new PermanentError(`${step} ${AFTER_RETURN}`)
+      : new Error(`${step} did not start: its attempt has failed`);
+    // Until the execution is closed, this error fails the Job unless something handles it.
+    if (state.phase === "closed") ignoreIfUnhandled(error);
+    else outcomes.rejections.add(error);
     reject(error);
     return promise;
   }
+  const [caller, other] = callersOf(state);
+  if (caller && !other) caller.isHeld = true;
   loop.hasHeldCall = true;
   changed(state);
   return handled(promise);
+}
+
+/** A closed execution is no longer watched, so any race that it had may have left this call. */
+function mayHaveLost({ phase, hasReturned }: StepsState, node: Node): boolean {
+  const { isComplete, decided } = node.graph;
+  if (phase !== "closed") return isInLoser(node);
+  return decided.some(isRace) || (hasReturned === true && !isComplete);
 }

@@ -3,10 +3,10 @@
 
 import { type Instant, quote } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
-import { budgetOf, roundOf } from "@mesh/jobs/internal";
+import { roundOf } from "@mesh/jobs/internal";
 import { PermanentError } from "../../errors/errors.ts";
 import { isSameJob, isStartedAnew } from "../../jobs/transitions.ts";
-import { notesOf, readJob } from "../../model/job-state.ts";
+import { readJob } from "../../model/job-state.ts";
 import {
   BOOKKEEPING,
   type Entry,
@@ -30,9 +30,6 @@ const MAX_STEPS = 1_000;
 const MAX_TOTAL_BYTES = 64 * 2 ** 20;
 const TOO_LARGE =
   "the steps of a Job can return 64 MiB in all: store large results elsewhere and return keys";
-
-/** The entry with the `budgetOf` of the last forced retry. */
-const FORCED = /* @__PURE__ */ storedName("error", "forced");
 
 /**
  * Stores a journal entry, with anything that must be atomic with it. False if the Job has changed.
@@ -63,8 +60,6 @@ export interface Journal {
    * waiting for a message or children, or if this execution has stored something since.
    */
   takeSnapshot(): Snapshot | undefined;
-  /** Whether the Job's last manual retry had `force`. */
-  readonly isForced: boolean;
   /** The highest sequence number among the outcomes that earlier executions have stored. */
   readonly lastOrder: number;
   /** The operations that earlier executions have stored. */
@@ -114,13 +109,7 @@ export async function loadJournal(execution: Execution): Promise<Journal> {
     if (entry.origin || !BOOKKEEPING.test(name)) earlier.push({ call: name, order, ...origin });
     noteSuccess(name, entry, origin);
   }
-  // The Job's record has this fact only until the end of this execution.
-  const budget = budgetOf(stateOf(execution));
-  const isNewlyForced = notesOf(execution.record).forced !== undefined;
-  if (isNewlyForced)
-    await saveEntry(execution, { kind: "step", name: FORCED, value: `{"value":${budget}}` });
   return {
-    isForced: isNewlyForced || entries.get(FORCED)?.value === budget,
     operations: earlier,
     isFollowed: (order, isNested) => order <= followed[isNested ? "nested" : "outer"],
     lastOrder,

@@ -30,6 +30,7 @@ import {
   type PendingOperation,
   pendingOf,
   type StepsState,
+  timingOf,
   workingOf,
 } from "./state.ts";
 
@@ -52,8 +53,8 @@ export async function perform(
   try {
     const value = await resultOf(state, item);
     item.handOver = () => void (receive() && resolve(value));
-  } catch (error) {
-    if (error === SNOOZE) await awaitSnooze(state, item);
+  } catch (thrown) {
+    const error = thrown === SNOOZE ? await awaitSnooze(state, item) : thrown;
     if (isStopping(state) && !item.isReplayed) await hold(state, item);
     const isAborted = outcomes.signal?.aborted === true;
     const hasRun = item.position !== undefined && operation.kind === "step";
@@ -252,8 +253,8 @@ function watchAbort({ execution, watcher }: StepsState): AbortSignal {
   return signal;
 }
 
-/** Turns the snooze that a step has returned into a wait, which lasts for the whole execution. */
-async function awaitSnooze(state: StepsState, item: PendingOperation): Promise<never> {
+/** Turns the snooze that a step has returned into a wait, which only the returned error ends. */
+async function awaitSnooze(state: StepsState, item: PendingOperation): Promise<unknown> {
   const { execution } = state;
   const { snooze } = execution;
   const wasStale = snooze?.status === "stale";
@@ -264,7 +265,8 @@ async function awaitSnooze(state: StepsState, item: PendingOperation): Promise<n
   snooze.status = "taken";
   const now = await currentTime(execution).catch(() => execution.runtime.store.now());
   if (wasStale) snooze.until = now + snooze.delayMs;
-  return untilMet(state, item, { since: 0, check: async () => snooze }) as Promise<never>;
+  const ended = await untilMet(state, item, { since: 0, check: async () => snooze });
+  return ended.run(controlOf(state, item)).catch((error: unknown) => error);
 }
 
 function untilMet(state: StepsState, item: PendingOperation, condition: Condition): Promise<Ready> {
@@ -298,7 +300,7 @@ function controlOf(state: StepsState, item: PendingOperation): OperationControl 
       !state.execution.completing,
     retry(error, condition) {
       (item.region as Region).isRetried = true;
-      const timing = state.loop.isReacting ? "prompt" : "later";
+      const timing = timingOf(state);
       state.outcomes.failures?.forgetNested(state.outcomes.received, { error, timing });
       return runWhenReady(state, item, condition);
     },

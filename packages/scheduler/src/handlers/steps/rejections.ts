@@ -39,9 +39,16 @@ export function rejectionsOf(): Rejections {
   };
 }
 
+const ignored = /* @__PURE__ */ new WeakSet<object>();
+let stopIgnoring: (() => void) | undefined;
+
 /** Keeps an error that cannot change how the attempt ends from ending the process. */
-export const ignoreIfUnhandled = (error: unknown): void =>
-  void claim(new Set([error]), new Map(), IGNORED_MS);
+export function ignoreIfUnhandled(error: unknown): void {
+  if (Object(error) !== error) return;
+  ignored.add(error as object);
+  stopIgnoring?.();
+  stopIgnoring = claim(ignored, new WeakMap(), IGNORED_MS);
+}
 
 export function handled<T>(promise: Promise<T>): Promise<T> {
   unseen(() => Promise.prototype.then.call(promise, null, () => {}));
@@ -50,13 +57,13 @@ export function handled<T>(promise: Promise<T>): Promise<T> {
 
 /** Collects the unhandled rejections that `errors` cause, until the result is called. */
 function claim(
-  errors: Pick<ReadonlySet<unknown>, "has">,
-  unhandled: Map<object, unknown>,
+  errors: { has(error: never): boolean },
+  unhandled: WeakMap<object, unknown>,
   maxMs: number,
 ): () => void {
   const stop = interceptRejections({
     onUnhandled(reason, promise) {
-      const isOwn = [...causesOf(reason)].some((cause) => errors.has(cause));
+      const isOwn = [...causesOf(reason)].some((cause) => errors.has(cause as never));
       if (isOwn) unhandled.set(promise, reason);
       return isOwn;
     },

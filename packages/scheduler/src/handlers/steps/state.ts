@@ -2,7 +2,7 @@
 
 import { isInStep } from "../../model/handler-frame.ts";
 import type { Origin, Position, StoredOperation } from "../../model/journal-entries.ts";
-import type { ReceivedOutcome } from "../../model/received-outcomes.ts";
+import type { ReceivedOutcome, Thrown } from "../../model/received-outcomes.ts";
 import { type Execution, isInterruption, type Unmet } from "../execution/execution.ts";
 import { awaitsOperation, useOf } from "./awaits.ts";
 import type { Failures } from "./failures.ts";
@@ -35,6 +35,7 @@ export interface PendingOperation {
    * The tries of steps that may have issued the operation: one at most, if promises are tracked.
    */
   callers: readonly Region[];
+  readonly isOfMiddleware: boolean;
   /** The region of a step's function, once that runs. */
   region?: Region;
   position?: Position;
@@ -100,7 +101,7 @@ export interface Loop {
   suspendedFor?: readonly Unmet[];
   /** Why no further operation starts: `SNOOZE` for a suspension, or the attempt's error. */
   halt?: unknown;
-  /** Whether the handler has made a call that `holdCall` leaves pending. */
+  /** Whether the handler has made a call that `skipCall` leaves pending. */
   hasHeldCall?: boolean;
   /**
    * How late the most recent waiting operation started, counted from when its condition was met or,
@@ -128,6 +129,8 @@ export interface StepsState {
   readonly outcomes: Outcomes;
   readonly loop: Loop;
   phase: "running" | "returned" | "closing" | "closed";
+  /** Set once the handler has thrown to its middleware, which may take long to end. */
+  thrownTiming?: Thrown["timing"];
   /** Whether the handler has returned without an error, a snooze or a wait. */
   hasReturned?: boolean;
   onIdle?: () => void;
@@ -162,7 +165,9 @@ export const isAwaited = (node: Node): boolean => !["unused", "dropped"].include
 export function callersOf(state: StepsState): readonly Region[] {
   const steps = pendingOf(state, "running").flatMap(({ region }) => region ?? []);
   const started = stepRegions.getStore();
-  const region = started && steps.includes(started) ? started : state.watcher.currentRegion();
+  // The function of a step can outlast its timeout.
+  const isOwn = started && (steps.includes(started) || (started.hasTimeout && isInStep()));
+  const region = isOwn ? started : state.watcher.currentRegion();
   if (region) return region.isStep ? [region] : [];
   return steps.length > 0 && isInStep() ? steps : [];
 }
@@ -173,6 +178,10 @@ export const isStopping = ({ outcomes }: StepsState): boolean =>
 /** Why no operation starts any more, also after a shutdown or a lost lease. */
 export const haltOf = (state: StepsState): unknown =>
   state.loop.halt ?? (isStopping(state) ? state.outcomes.signal?.reason : undefined);
+
+/** How an error that is thrown now follows the last outcome. */
+export const timingOf = ({ loop }: StepsState): Thrown["timing"] =>
+  loop.isReacting ? "prompt" : "later";
 
 /** Whether an error has halted the execution. */
 export const hasFailed = ({ loop }: StepsState): boolean =>

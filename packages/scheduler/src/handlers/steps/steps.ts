@@ -7,13 +7,13 @@ import type { JobRecord } from "../../model/records.ts";
 import { type Execution, type Steps, signalOf } from "../execution/execution.ts";
 import { childrenOperation, childWaitsOf } from "./children.ts";
 import { close } from "./close.ts";
-import { holdCall, issue } from "./issue.ts";
+import { issue, skipCall } from "./issue.ts";
 import { fail, NOT_WATCHED, newLoop } from "./loop.ts";
 import { stepRegions, type Watcher } from "./promise-graph.ts";
 import { receiveOperation, receiverOf } from "./receive.ts";
 import { ignoreIfUnhandled, rejectionsOf } from "./rejections.ts";
 import { noteTimerWin } from "./replay.ts";
-import { hasFailed, pendingOf, type StepsState } from "./state.ts";
+import { hasFailed, pendingOf, type StepsState, timingOf } from "./state.ts";
 import { stepOperation } from "./step.ts";
 import { type Allowance, watchWithHooks } from "./with-hooks.ts";
 import { watchWithoutHooks } from "./without-hooks.ts";
@@ -87,9 +87,12 @@ export function createSteps(execution: Execution, dropHandler: StepsState["dropH
     receive: (name, options) => issue(state, name, () => receiveOperation(receiver, name, options)),
     hold() {
       state.outcomes.signal ??= signalOf(execution);
-      return holdCall(state);
+      return skipCall(state);
     },
-    isHalted: () => execution.dropReason !== undefined || hasFailed(state),
+    noteThrow() {
+      state.thrownTiming = timingOf(state);
+    },
+    isInert: () => execution.dropReason !== undefined || hasFailed(state),
     isSuspended: () => loop.suspendedFor !== undefined,
     // A step's function always does new work, and its callbacks may have lost its async context.
     isRepeating: () =>

@@ -5,7 +5,7 @@ import {
   StepTimeoutError,
 } from "../../../src/index.ts";
 import type { Run } from "./oracle.ts";
-import { type Interruption, type Program, refusableSteps, type Step } from "./programs.ts";
+import { type Interruption, nodesOf, type Program, refusableSteps, type Step } from "./programs.ts";
 
 // Records the runs of steps and children, and interrupts the handler. An interruption takes no
 // virtual time, and a run that it may repeat is recorded once, so the oracle needs to know of none.
@@ -32,8 +32,8 @@ interface Effect extends Run, EffectOptions {
   /** `caught` is a failure that the handler has seen, and that no step has followed yet. */
   state: "inFlight" | "caught" | "final";
   mayRepeat?: boolean;
-  /** Set for a failure once a step that the handler called after getting it has succeeded. */
-  isHandled?: boolean;
+  /** The steps that the handler called after getting this outcome, and that have succeeded. */
+  followers?: Effect[];
 }
 
 /** The class of an error that the handler does not list. */
@@ -47,6 +47,9 @@ export type Effects = ReturnType<typeof effectsOf>;
 export function effectsOf(program: Program, host: Host) {
   const runs: Effect[] = [];
   const blocks: Run[] = [];
+  const mayLeaveBehind = nodesOf(program.body).some(
+    (node) => node.kind === "all" && node.members.some(({ kind }) => kind === "branch"),
+  );
   /** The interruptions that took place, for the report of a counterexample. */
   const notes: string[] = [];
   const planned = [...program.interruptions];
@@ -67,7 +70,8 @@ export function effectsOf(program: Program, host: Host) {
     if (next === undefined || host.ending() || points++ < next.after) return;
     // A failed step that no success has followed runs again, and may then lose a race that it won.
     const isSettled = runs.every(
-      ({ throws, isChild, isRetried, isHandled }) => !throws || isChild || isRetried || isHandled,
+      ({ throws, isChild, isRetried, followers = [] }) =>
+        !throws || isChild || isRetried || followers.some(({ mayRepeat }) => !mayRepeat),
     );
     if (["rateLimit", "retry"].includes(next.kind) && !(mayRefuse && isSettled)) return;
     planned.shift();
@@ -113,7 +117,8 @@ export function effectsOf(program: Program, host: Host) {
       if (run.throws === StepTimeoutError) return afterTimeout(context as StepContext, label);
       if (run.throws && (isExcused || !earlier))
         throw Object.assign(new run.throws(label), { label });
-      if (!options.isChild && !host.ending()) for (const run of received) run.isHandled = true;
+      for (const one of options.isChild || host.ending() ? [] : received)
+        one.followers = [...(one.followers ?? []), run];
       return label;
     };
   };
@@ -136,6 +141,8 @@ export function effectsOf(program: Program, host: Host) {
     let caught: unknown;
     const record = (label: string, value: unknown): void => {
       const seen = show(value);
+      // A function that outlives the handler gets an error for its next call, unless it has lost.
+      if (LEFT_BEHIND.test(`${seen} ${show(caught)}`) && mayLeaveBehind) return;
       if (isInterruption(caught) || blocks.some((one) => one.label === label && one.seen === seen))
         return;
       blocks.push({ label, at: host.now(), seen });
@@ -150,8 +157,16 @@ export function effectsOf(program: Program, host: Host) {
     };
   };
 
-  return { runs: (): readonly Run[] => [...runs, ...blocks], notes, point, effect, got, guard };
+  /** A loser's step can outlast its Job in real time, while the virtual clock moves on. */
+  const runsUntil = (end = Infinity): readonly Run[] => [
+    ...runs,
+    ...blocks.filter(({ at }) => at <= end),
+  ];
+
+  return { runsUntil, notes, point, effect, got, guard };
 }
+
+const LEFT_BEHIND = /its attempt has failed|after the handler had returned/;
 
 /** Whether a step has really thrown this error, although the program does not say so. */
 const isInterruption = (error: unknown): boolean =>

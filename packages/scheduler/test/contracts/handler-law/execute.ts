@@ -104,7 +104,7 @@ export async function execute(program: Program, deploy: Deploy): Promise<Executi
   const { at, error } = lastEnd();
   const ends = { succeeded: `${at}: returns ${job?.result}`, failed: `${at}: throws ${error}` };
   const end = Reflect.get(ends, `${job?.status}`) ?? `is ${job?.status}`;
-  return { runs: effects.runs(), notes: effects.notes, end };
+  return { runs: effects.runsUntil(at), notes: effects.notes, end };
 }
 
 /** The test scheduler, on which a pause stands for the absence of workers. It is one process. */
