@@ -46,7 +46,7 @@ export type Effects = ReturnType<typeof effectsOf>;
 
 export function effectsOf(program: Program, host: Host) {
   const runs: Effect[] = [];
-  const blocks: Run[] = [];
+  let blocks: Run[] = [];
   const mayLeaveBehind = nodesOf(program.body).some(
     (node) => node.kind === "all" && node.members.some(({ kind }) => kind === "branch"),
   );
@@ -78,6 +78,9 @@ export function effectsOf(program: Program, host: Host) {
     points = 0;
     notes.push(`${host.now()}: ${next.kind} ${where}`);
     for (const run of runs) allowRepeat(run, next.kind);
+    // A lost worker may not have stored a caught error, and the next one can see another outcome.
+    if (next.kind === "loss")
+      blocks = blocks.filter(({ at, seen }) => at < host.now() || isOfMesh(seen));
     host.interrupt(next.kind);
     if (next.kind === "rateLimit") throw new RateLimitError({ seconds: 60 });
     if (next.kind === "retry") throw new Outage();
@@ -142,7 +145,10 @@ export function effectsOf(program: Program, host: Host) {
     const record = (label: string, value: unknown): void => {
       const seen = show(value);
       // A function that outlives the handler gets an error for its next call, unless it has lost.
-      if (LEFT_BEHIND.test(`${seen} ${show(caught)}`) && mayLeaveBehind) return;
+      const text = `${seen} ${show(caught)}`;
+      if (text.includes("its attempt has failed")) return;
+      if (text.includes("after the handler had returned") && mayLeaveBehind) return;
+      if (host.ending() === "loss" && !isOfMesh(text)) return;
       if (isInterruption(caught) || blocks.some((one) => one.label === label && one.seen === seen))
         return;
       blocks.push({ label, at: host.now(), seen });
@@ -166,7 +172,8 @@ export function effectsOf(program: Program, host: Host) {
   return { runsUntil, notes, point, effect, got, guard };
 }
 
-const LEFT_BEHIND = /its attempt has failed|after the handler had returned/;
+/** Whether the text shows an error without a label, which no step of the program has thrown. */
+const isOfMesh = (text: string): boolean => text.includes(", undefined)");
 
 /** Whether a step has really thrown this error, although the program does not say so. */
 const isInterruption = (error: unknown): boolean =>
