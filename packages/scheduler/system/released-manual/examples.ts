@@ -13,8 +13,8 @@ export interface Example {
   readonly output?: string | undefined;
 }
 
-/** The commit of 0.5.0. */
-const RELEASE = "5172e100";
+/** The commit of 0.6.0. */
+const RELEASE = "404e81f9";
 const PACKAGES = "cron|jobs|concurrency|declaration|scheduler|nestjs|cli|server|agent";
 const PAGE = new RegExp(`^(docs/(?!internals/).*|(\\w+/(${PACKAGES})/)?README)\\.md$`);
 const EXAMPLE_FILE = /^docs\/examples\/([^/]+\.yaml|tasks\/.*\.mjs|embed\/src\/.*)$/;

@@ -1,4 +1,4 @@
-// The examples in the manual of 0.5.0 compile and run against the packed packages.
+// The examples in the manual of 0.6.0 compile and run against the packed packages.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readdirSync, readFileSync } from "node:fs";
@@ -14,16 +14,13 @@ import { OMISSIONS, PLACE_ORDERS, SEQUELS } from "./surroundings.ts";
  * Examples that a later version breaks on purpose: the id in the test's title, and words of the
  * upgrade step in a changelog or changeset. An example in this list must fail.
  */
-const EXCUSED: Readonly<Record<string, string>> = {
-  "docs/pure/declaration.md:80": "set `backoffLimit: 0` before you upgrade",
-  "docs/pure/cron-time-zones.md:34": 'To keep skipping and doubling it, set `dst: "Literal"`',
-};
+const EXCUSED: Readonly<Record<string, string>> = {};
 
 const TUTORIAL = "docs/library/tutorial.md";
 /** The compiler's errors for a name or a library that only the reader's program has. */
 const UNDECLARED = /: error TS(2304|2552|18004|2307: Cannot find module '(?!@mesh\/))/;
 /** The compiler's errors for the annotations that JavaScript lacks. */
-const UNTYPED = /: error TS(70\d\d|18046)/;
+const UNTYPED = /: error TS(70\d\d|18046)|Type 'string' is not assignable to type '"/;
 /** An expression that a comment with its value follows, as in cron's pages. */
 const VALUE = /^(?!const |import )([a-z][^;]*); (\/\/ .*)$/gm;
 /** The bundler numbers a name that two modules import. */
@@ -45,7 +42,7 @@ const manifests = [
   }),
 ];
 const tutorialSteps = inLanguage("sh").filter(
-  ({ path, code }) => path === TUTORIAL && /^(curl|npx tsx) /.test(code),
+  ({ path, code }) => path === TUTORIAL && /^(curl|node) /.test(code),
 );
 
 let project: LibraryConsumer;
@@ -58,7 +55,7 @@ const isProgram = (example: Example): boolean =>
   example.path !== TUTORIAL &&
   !errorsOf(example).some((error) => UNDECLARED.test(error));
 
-describe.skipIf(process.env.MESH_TEST_POSTGRES_URL === undefined)("the manual of 0.5.0", () => {
+describe.skipIf(process.env.MESH_TEST_POSTGRES_URL === undefined)("the manual of 0.6.0", () => {
   beforeAll(async () => {
     project = await createProject([...sources, ...all.filter(({ id }) => id.endsWith(".sql"))]);
     errors = typeErrors(project);
@@ -80,14 +77,14 @@ describe.skipIf(process.env.MESH_TEST_POSTGRES_URL === undefined)("the manual of
       tutorialSteps: tutorialSteps.length,
       manifests: manifests.length,
     }).toEqual({
-      typeScript: 64,
-      javaScript: 70,
-      exports: 113,
-      programs: 91,
-      withStatedOutput: 20,
-      withSequel: 16,
+      typeScript: 52,
+      javaScript: 58,
+      exports: 142,
+      programs: 74,
+      withStatedOutput: 15,
+      withSequel: 15,
       tutorialSteps: 8,
-      manifests: 17,
+      manifests: 16,
     });
   });
 
@@ -188,8 +185,7 @@ async function followTutorial(): Promise<void> {
     const escaped = RegExp.escape(output.trimEnd());
     const shown = new RegExp(`^${escaped.replaceAll("…", ".+")}\\s*$`);
     const name = /(\S+)\.ts$/m.exec(code)?.[1];
-    if (name) await project.compile(`${folder}/${name}.ts`, `${folder}/${name}.mjs`);
-    const command = code.replace(/npx tsx(.*)\.ts/, "node$1.mjs").replaceAll("3000", PORT);
+    const command = code.replaceAll("3000", PORT);
     const run = async () => {
       const { exit, output } = start(command, folder, database);
       return [await exit, output()];

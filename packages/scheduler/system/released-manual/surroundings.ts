@@ -32,7 +32,7 @@ export const CONTEXT: string = `
 
 /** The examples that others on their page import as `scheduler.ts`. */
 export const SHARED: readonly string[] = [
-  "docs/library/dashboard.md:24",
+  "docs/library/dashboard.md:23",
   "docs/library/transaction-recipes.md:6",
 ];
 
@@ -53,8 +53,7 @@ const SERVICE: Sequel = { prints: /(?=.*report invoice-17 \{ kind: 'one' \}).*du
 export const SEQUELS: Readonly<Record<string, Sequel>> = {
   "README.md:84": { prints: /^report for Ada$/m },
   "packages/scheduler/README.md:10": SERVICE,
-  "docs/library/quickstart.md:10": { prints: /^hello from greet/m },
-  "docs/library/quickstart.md:32": SERVICE,
+  "docs/library/quickstart.md:8": { prints: /^hello from greet/m },
   "docs/library/nestjs.md:6": { prints: /^Welcome, Ada$/m },
   "docs/library/production.md:7": {
     code: 'console.log(await (await fetch("http://127.0.0.1:" + PORT + "/healthz")).text());',
