@@ -245,6 +245,18 @@ describe.each(EVERY_TRACKING)("%s", (_, schedulerOf) => {
     expect([(await run()).message, calls]).toEqual([named, ["card", "invoice"]]);
   });
 
+  it("a race that a plain promise has won is no other path after an unlisted error", async () => {
+    const { runner } = stepsOf();
+    const { run } = await schedulerOf(async (context) => {
+      const run = runner(context);
+      await run("card", 1).catch((error) => error.constructor.name);
+      await Promise.race([(async () => [await null])(), run("b"), context.receive("a", DAY)]);
+      await run("c");
+      await run("d", 0, { delaySeconds: 60 });
+    });
+    expect((await run()).status).toBe("succeeded");
+  });
+
   it.each([false, true])(
     "a retry that repeats nothing is reported (cause: %s)",
     async (hasCause) => {

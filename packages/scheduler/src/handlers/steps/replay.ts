@@ -100,8 +100,9 @@ function raceError({ operation }: PendingOperation, before: string, now: string)
  */
 export function detourOf({ outcomes, loop }: StepsState): Error | undefined {
   const suspect = outcomes.failures?.suspect();
-  const isSkipped = ({ after }: StoredOperation): boolean =>
-    after >= (suspect?.order ?? Infinity) && after <= loop.lastHanded;
+  // An unwatched execution can take any plain promise for a timer, so such a win proves no path.
+  const isSkipped = ({ call, after }: StoredOperation): boolean =>
+    call !== TIMER_WIN && after >= (suspect?.order ?? Infinity) && after <= loop.lastHanded;
   return suspect && [...outcomes.unissued].some(isSkipped) ? suspect.error : undefined;
 }
 
