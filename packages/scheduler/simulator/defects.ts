@@ -98,7 +98,7 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
   "calendar-edit-is-silent": inScheduleState("warnings.length === 0 ? edit :", "true ? edit :"),
   "notifications-are-ignored": inScheduler("service/background", "worker.wake(works, ticket);"),
   "end-gives-no-turn": inScheduler(
-    "stores/sqlite/migrations/015-upkeep",
+    "stores/sqlite/upgrades/015-upkeep",
     "coalesce(old.due_at, old.lease_expires_at, new.due_at) is not null",
     "coalesce(old.due_at, new.due_at) is not null",
   ),

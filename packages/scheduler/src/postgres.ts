@@ -9,19 +9,19 @@ import { postgresDatabase } from "./stores/postgres/database.ts";
 import { AWAIT_QUEUES, postgresExchange, postgresGroupWaker } from "./stores/postgres/exchange.ts";
 import { postgresExpiry } from "./stores/postgres/expiry.ts";
 import { migrateWithRetries } from "./stores/postgres/migrate.ts";
-import { schedulerMigrations } from "./stores/postgres/migrations/list.ts";
-import { publicCallGrants } from "./stores/postgres/migrations/routines.ts";
 import { grantStatements, migrationStatement } from "./stores/postgres/migrator/script.ts";
 import { checkRole, checkSchema } from "./stores/postgres/names.ts";
 import { operationCaller } from "./stores/postgres/operations.ts";
 import { adoptPool, type PostgresPool } from "./stores/postgres/pool.ts";
 import { pooledSessions } from "./stores/postgres/pooled-sessions.ts";
+import { publicCallGrants } from "./stores/postgres/routines/install.ts";
 import {
   type CallerExec,
   checkOpen,
   guardTransaction,
   within,
 } from "./stores/postgres/transaction.ts";
+import { schedulerMigrations } from "./stores/postgres/upgrades/list.ts";
 import { quoteName } from "./stores/sql/base/builder.ts";
 import { sqlStore } from "./stores/sql/store.ts";
 import type { CallerTransactions, Store } from "./stores/store.ts";

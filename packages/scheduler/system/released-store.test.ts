@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import pg from "pg";
 import { describe, onTestFinished } from "vitest";
-import { ROUTINES_VERSION } from "../src/stores/postgres/migrations/routines.ts";
+import { ROUTINES_VERSION } from "../src/stores/postgres/routines/install.ts";
 import { jobViewContract } from "../test/contracts/job-view.ts";
 import { releasedErrorsContract } from "../test/contracts/released-errors.ts";
 import { releasedQueueContract } from "../test/contracts/released-queue.ts";

@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import { grantsSql, migrate, migrationSql } from "../src/postgres.ts";
-import { PUBLIC_CALLS } from "../src/stores/postgres/migrations/routines.ts";
+import { PUBLIC_CALLS } from "../src/stores/postgres/routines/install.ts";
 import { postgresStore } from "../test/support/internal-stores.ts";
 import { freshDatabase } from "./fresh-database.ts";
 

@@ -10,7 +10,7 @@ it("schema.sql shows what the migrations create on PostgreSQL", async () => {
   onTestFinished(() => pool.end());
   await migrate(pool);
   const definitions = await postgresDefinitions(async (text) => (await pool.query(text)).rows);
-  await expectSchemaFile("../schema/postgres/schema.sql", definitions, {
+  await expectSchemaFile("../src/stores/postgres/schema/schema.sql", definitions, {
     about: [
       "The scheduler's tables on PostgreSQL, after all migrations, in the schema `mesh` by default.",
       "The functions and their types are in src/stores/postgres/routines.",

@@ -8,7 +8,7 @@ it("schema.sql shows what the migrations create on SQLite", async () => {
   await scheduler.open();
   onTestFinished(scheduler.close);
   const definitions = await sqliteDefinitions((text) => scheduler.connection.exec(text, []));
-  await expectSchemaFile("../schema/sqlite/schema.sql", definitions, {
+  await expectSchemaFile("../src/stores/sqlite/schema/schema.sql", definitions, {
     about: ["The scheduler's tables on SQLite, after all migrations."],
     command: "npm run schema -w @mesh/scheduler",
   });

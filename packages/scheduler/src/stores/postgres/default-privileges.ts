@@ -2,9 +2,9 @@ import { isStoreError } from "../../errors/errors.ts";
 import type { Row } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { quoteName } from "../sql/base/builder.ts";
-import { schedulerMigrations } from "./migrations/list.ts";
-import { PUBLIC_CALLS } from "./migrations/routines.ts";
 import type { PooledSessions } from "./pooled-sessions.ts";
+import { PUBLIC_CALLS } from "./routines/install.ts";
+import { schedulerMigrations } from "./upgrades/list.ts";
 
 /**
  * The other roles that can reach the Jobs through default privileges. $1 is the schema, $2 its

@@ -3,9 +3,9 @@ import type { Exec } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { quoteName } from "../sql/base/builder.ts";
 import { type Index, indexesOf } from "../sql/base/migrate.ts";
-import { schedulerMigrations } from "./migrations/list.ts";
-import { RENAMED } from "./migrator/maintenance-routines.ts";
 import { OWN_TRANSACTION } from "./migrator/table-lock.ts";
+import { RENAMED } from "./routines/maintenance.ts";
+import { schedulerMigrations } from "./upgrades/list.ts";
 
 export const IDLE_TIMEOUT = "25P03";
 export const LOCK_TIMEOUT = "55P03";

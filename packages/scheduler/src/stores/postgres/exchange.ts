@@ -24,9 +24,9 @@ import { takenJob } from "../sql/base/job-rows.ts";
 import { byKey, flaggedEnds, notifyEnds, updateRows, writeRows } from "../sql/jobs.ts";
 import { isUsualSuccess, successValues, writtenBy } from "./batch-writes.ts";
 import { LOCK_TIMEOUT, sqlStateOf } from "./errors.ts";
-import { versioned } from "./migrations/routines.ts";
 import type { CallOperation } from "./operations.ts";
 import type { PooledSessions } from "./pooled-sessions.ts";
+import { versioned } from "./routines/install.ts";
 import type { Session } from "./session.ts";
 
 /**

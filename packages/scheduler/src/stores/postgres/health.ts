@@ -8,7 +8,7 @@ import { INDEX_ORDER, quoteName } from "../sql/base/builder.ts";
 import type { Index } from "../sql/base/migrate.ts";
 import { expectedIndexes, isKey, missingIndexError, missingIndexWarning } from "./errors.ts";
 import { isUnfinished } from "./migrator/deferred.ts";
-import { advanceSequences } from "./migrator/maintenance-routines.ts";
+import { advanceSequences } from "./routines/maintenance.ts";
 
 export interface ServerSettings {
   /** Whether `PREPARE TRANSACTION` is enabled. */

@@ -1,38 +1,38 @@
 import { migrationError, StoreError } from "../../errors/errors.ts";
 import type { Migration, MigrationTarget, Script } from "../sql/base/migrate.ts";
 import { indexesOf, migrateSync } from "../sql/base/migrate.ts";
-import { hasTable, pendingStatements, triggersOf } from "./compatible-migrations.ts";
 import type { Lock } from "./lock.ts";
 import { createMigrationsTable, sqliteTarget } from "./migration-sql.ts";
-import { createTables } from "./migrations/001-create-tables.ts";
-import { listsAndPauses } from "./migrations/002-lists-and-pauses.ts";
-import { failedRuns } from "./migrations/003-failed-runs.ts";
-import { queue } from "./migrations/004-queue.ts";
-import { flowControl } from "./migrations/005-flow-control.ts";
-import { jobCounts } from "./migrations/006-job-counts.ts";
-import { jobData } from "./migrations/007-job-data.ts";
-import { scheduleKeys } from "./migrations/008-schedule-keys.ts";
-import { rollups } from "./migrations/009-rollups.ts";
-import { deadlines } from "./migrations/010-deadlines.ts";
-import { turns } from "./migrations/011-turns.ts";
-import { sharedQueues } from "./migrations/012-shared-queues.ts";
+import { usedByOlderProcess } from "./older-processes.ts";
+import { query, type SqliteDatabase } from "./statement.ts";
+import { hasTables } from "./transaction.ts";
+import { hasTable, pendingStatements, triggersOf } from "./upgrade.ts";
+import { createTables } from "./upgrades/001-create-tables.ts";
+import { listsAndPauses } from "./upgrades/002-lists-and-pauses.ts";
+import { failedRuns } from "./upgrades/003-failed-runs.ts";
+import { queue } from "./upgrades/004-queue.ts";
+import { flowControl } from "./upgrades/005-flow-control.ts";
+import { jobCounts } from "./upgrades/006-job-counts.ts";
+import { jobData } from "./upgrades/007-job-data.ts";
+import { scheduleKeys } from "./upgrades/008-schedule-keys.ts";
+import { rollups } from "./upgrades/009-rollups.ts";
+import { deadlines } from "./upgrades/010-deadlines.ts";
+import { turns } from "./upgrades/011-turns.ts";
+import { sharedQueues } from "./upgrades/012-shared-queues.ts";
 import {
   COUNT_TRIGGERS,
   countsAndRequeued,
   START_COUNTING,
-} from "./migrations/013-counts-and-requeued.ts";
-import { waits } from "./migrations/014-waits.ts";
-import { upkeep } from "./migrations/015-upkeep.ts";
-import { DROP_KEEP_CHILD, lockOut } from "./migrations/016-lock-out.ts";
-import { runTurns } from "./migrations/017-run-turns.ts";
-import { orderAndPatches } from "./migrations/018-order-and-patches.ts";
-import { firstStart } from "./migrations/019-first-start.ts";
-import { groupLimits } from "./migrations/020-group-limits.ts";
-import { declarations } from "./migrations/021-declarations.ts";
-import type { CompatibleMigration } from "./migrations/compatible.ts";
-import { usedByOlderProcess } from "./older-processes.ts";
-import { query, type SqliteDatabase } from "./statement.ts";
-import { hasTables } from "./transaction.ts";
+} from "./upgrades/013-counts-and-requeued.ts";
+import { waits } from "./upgrades/014-waits.ts";
+import { upkeep } from "./upgrades/015-upkeep.ts";
+import { DROP_KEEP_CHILD, lockOut } from "./upgrades/016-lock-out.ts";
+import { runTurns } from "./upgrades/017-run-turns.ts";
+import { orderAndPatches } from "./upgrades/018-order-and-patches.ts";
+import { firstStart } from "./upgrades/019-first-start.ts";
+import { groupLimits } from "./upgrades/020-group-limits.ts";
+import { declarations } from "./upgrades/021-declarations.ts";
+import type { CompatibleMigration } from "./upgrades/upgrade.ts";
 
 /**
  * The migrations that are recorded as rows of `mesh_steps`. Only append to this list: a released

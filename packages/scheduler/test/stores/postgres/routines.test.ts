@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { expect, it } from "vitest";
 import { migrationSql } from "../../../src/postgres.ts";
-import { ROUTINES_VERSION, routines } from "../../../src/stores/postgres/migrations/routines.ts";
+import { ROUTINES_VERSION, routines } from "../../../src/stores/postgres/routines/install.ts";
 
 it("a change of a routine has a new version, without which no existing schema would get it", () => {
   const text = routines('"mesh"').statements.join(";").replace(/--.*/g, "").replace(/\s+/g, " ");

@@ -1,4 +1,4 @@
-import type { CompatibleMigration } from "./compatible.ts";
+import type { CompatibleMigration } from "./upgrade.ts";
 
 const WAKE_BEHIND_KEY = `update mesh_turns set ready_at = 0
   where work = coalesce((select queue from mesh_handlers where work = old.work), old.work)

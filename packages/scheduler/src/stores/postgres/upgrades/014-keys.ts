@@ -1,6 +1,6 @@
 import type { PostgresMigration } from "../migrator/script.ts";
+import { dropTriggers } from "../routines/install.ts";
 import { dropPreviousRelease } from "./004-queue.ts";
-import { dropTriggers } from "./routines.ts";
 
 /** The SQLSTATE that a migration raises while a worker of an incompatible release is running. */
 export const OLDER_WORKER = "MSH03";

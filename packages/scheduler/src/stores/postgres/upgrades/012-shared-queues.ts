@@ -1,5 +1,5 @@
-import { recount } from "../migrator/maintenance-routines.ts";
 import type { PostgresMigration } from "../migrator/script.ts";
+import { recount } from "../routines/maintenance.ts";
 
 /** Lets handlers share a queue, and an operator override a queue's limits. It touches no Job. */
 export const sharedQueues = (schema: string): PostgresMigration => ({

@@ -1,6 +1,8 @@
 import { quoteName } from "../../sql/base/builder.ts";
 import type { WithLargeTable } from "../migrator/deferred.ts";
 import type { PostgresMigration, PostgresMigrations } from "../migrator/script.ts";
+import { revokeDefault } from "../routines/call-privileges.ts";
+import { FUNCTIONS, PUBLIC_CALLS, routines, TRIGGER_TABLES } from "../routines/install.ts";
 import { createTables } from "./001-create-tables.ts";
 import { listsAndPauses } from "./002-lists-and-pauses.ts";
 import { failedRuns } from "./003-failed-runs.ts";
@@ -27,8 +29,6 @@ import { firstStart } from "./023-first-start.ts";
 import { groupLimits } from "./024-group-limits.ts";
 import { notifiesEnd } from "./025-notifies-end.ts";
 import { declarations } from "./026-declarations.ts";
-import { revokeDefault } from "./call-privileges.ts";
-import { FUNCTIONS, PUBLIC_CALLS, routines, TRIGGER_TABLES } from "./routines.ts";
 
 /**
  * Migration 6 without its initial count, which scans all Jobs. The deferred backfill of migration

@@ -18,15 +18,10 @@ import {
   versioned,
 } from "../../sql/postgres-dialect.ts";
 import { MAX_UNREAD } from "../../waits.ts";
-import {
-  namesOwnSchema,
-  recount,
-  refuseOtherSchema,
-  renumberAfterRestart,
-} from "../migrator/maintenance-routines.ts";
 import type { PostgresMigration } from "../migrator/script.ts";
-import { SQL_FILES } from "../routines/sql-files.ts";
-import { TURN_LIST } from "./016-upkeep.ts";
+import { TURN_LIST } from "../upgrades/016-upkeep.ts";
+import { namesOwnSchema, recount, refuseOtherSchema, renumberAfterRestart } from "./maintenance.ts";
+import { SQL_FILES } from "./sql-files.ts";
 
 export { ROUTINES_VERSION, versioned };
 

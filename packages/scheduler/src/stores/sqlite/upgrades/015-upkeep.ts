@@ -1,4 +1,4 @@
-import type { CompatibleMigration } from "./compatible.ts";
+import type { CompatibleMigration } from "./upgrade.ts";
 
 const NOW = "((julianday('now') - 2440587.5) * 86400000)";
 

@@ -1,6 +1,6 @@
 import type { Migration } from "../sql/base/migrate.ts";
-import type { CompatibleMigration } from "./migrations/compatible.ts";
 import { query, type SqliteDatabase } from "./statement.ts";
+import type { CompatibleMigration } from "./upgrades/upgrade.ts";
 
 const ADD_COLUMN = /^alter table (\w+) add column (\w+)/;
 const CREATE = /^create (?:table|view|trigger|index|unique index) /;

@@ -2,7 +2,7 @@
 // functions that applications call. A restore without privileges brings the default back.
 
 import type { Repair } from "../migrator/script.ts";
-import { listWriters, PUBLIC_CALLS } from "./routines.ts";
+import { listWriters, PUBLIC_CALLS } from "./install.ts";
 
 /**
  * The repair that revokes the default right of `public` to call `mesh.enqueue` and `mesh.send`.
