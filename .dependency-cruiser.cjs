@@ -81,14 +81,17 @@ const layers = {
     "jobs",
     "runtime",
     "stores/postgres stores/sqlite stores/memory",
-    "stores/postgres/migrations stores/sqlite/migrations",
-    "stores/postgres/migrator stores/postgres/routines",
+    "stores/postgres/migrator",
+    "stores/postgres/routines",
+    "stores/postgres/schema stores/sqlite/schema",
     "stores/sql",
     "stores/sql/base",
     "stores",
     "validation",
     "model",
     "errors",
+    // Stored data depends on what these do, so they import nothing that can change.
+    "stores/postgres/upgrades stores/sqlite/upgrades",
   ],
 
   "packages/fleet": [
@@ -200,6 +203,21 @@ module.exports = {
       to: { path: "/handlers/steps/", pathNot: "/steps/steps\\.ts$" },
     },
     {
+      name: "only-the-migrators-import-upgrades",
+      severity: "error",
+      from: {
+        path: "^packages/scheduler/src/",
+        pathNot: ["/upgrades/", "/postgres/migrator/", "/sqlite/upgrade\\.ts$"],
+      },
+      to: { path: "/upgrades/" },
+    },
+    {
+      name: "upgrades-import-no-live-code",
+      severity: "error",
+      from: { path: "^packages/scheduler/src/.*/upgrades/" },
+      to: { pathNot: "/upgrades/" },
+    },
+    {
       name: "no-package-imports-an-app",
       severity: "error",
       from: { path: "^packages/" },
@@ -235,7 +253,7 @@ module.exports = {
           "^packages/[^/]+/(package\\.json$|schema/)",
           // Test support that other workspaces share.
           "^packages/fleet/test/support/(harness|receiver)\\.ts$",
-          "^packages/scheduler/test/support/(database-copies|history|link|schema-file)\\.ts$",
+          "^packages/scheduler/test/support/(database-copies|history|link)\\.ts$",
           // What the benchmark of features shares with the scheduler's own.
           "^packages/scheduler/bench/queue/(peers|report|storage)\\.ts$",
         ],

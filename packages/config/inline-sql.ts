@@ -6,6 +6,10 @@ interface Build {
   onLoad(options: { filter: RegExp }, load: (file: { path: string }) => { contents: string }): void;
 }
 
+/** The source that replaces `sql-files.ts`, for these texts by file name. */
+export const sqlFilesModule = (files: Readonly<Record<string, string>>): string =>
+  `export const SQL_FILES = ${JSON.stringify(files)};`;
+
 /** An esbuild plugin that replaces `sql-files.ts` by the text of the files that it would read. */
 export const inlineSql = {
   name: "inline-sql",
@@ -15,7 +19,7 @@ export const inlineSql = {
       const files = readdirSync(folder)
         .filter((name) => name.endsWith(".sql"))
         .map((name) => [name, readFileSync(join(folder, name), "utf8")]);
-      return { contents: `export const SQL_FILES = ${JSON.stringify(Object.fromEntries(files))};` };
+      return { contents: sqlFilesModule(Object.fromEntries(files)) };
     });
   },
 };

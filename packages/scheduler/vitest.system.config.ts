@@ -35,7 +35,7 @@ const VERSION_DEPENDENT = [
   // Query plans, triggers, session settings and request counts
   /^system\/(plans|queue|job-counts|connections|replication)\.|^system\/exchange\//,
   // Migrations
-  /migration|^system\/(released-store|schema-file)\./,
+  /migration|^system\/released-store\./,
 ];
 
 /** `MESH_SUITE` is `matrix` for only those files, and `rest` for all others. */

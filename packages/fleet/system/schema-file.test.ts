@@ -3,12 +3,8 @@ import { internalOf } from "@mesh/scheduler/internal";
 import { postgresStore } from "@mesh/scheduler/postgres";
 import pg from "pg";
 import { it, onTestFinished } from "vitest";
-import {
-  addedTo,
-  expectSchemaFile,
-  postgresDefinitions,
-} from "../../scheduler/test/support/schema-file.ts";
 import { migrate } from "../src/db/migrations.ts";
+import { addedTo, expectSchemaFile, postgresDefinitions } from "../test/support/schema-file.ts";
 
 const { MESH_TEST_POSTGRES_URL: connectionString } = process.env;
 
@@ -25,7 +21,7 @@ it.skipIf(!connectionString)("schema.sql shows what the fleet adds on PostgreSQL
   await migrate(createControlPlane({ store }).connection);
   await expectSchemaFile("../schema/postgres/schema.sql", addedTo(before, await read()), {
     about: [
-      "What the fleet's migrations add on PostgreSQL to packages/scheduler/schema/postgres.",
+      "What the fleet's migrations add on PostgreSQL to the scheduler's tables.",
       "The triggers' functions are in src/db/notification-triggers.ts and src/db/problem-tables.ts.",
     ],
     command: "npm run schema -w @mesh/fleet",

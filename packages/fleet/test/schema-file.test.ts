@@ -1,12 +1,8 @@
 import { createControlPlane } from "@mesh/scheduler/control-plane";
 import { sqliteStore } from "@mesh/scheduler/sqlite";
 import { it, onTestFinished } from "vitest";
-import {
-  addedTo,
-  expectSchemaFile,
-  sqliteDefinitions,
-} from "../../scheduler/test/support/schema-file.ts";
 import { migrate } from "../src/db/migrations.ts";
+import { addedTo, expectSchemaFile, sqliteDefinitions } from "./support/schema-file.ts";
 
 it("schema.sql shows what the fleet's migrations add on SQLite", async () => {
   const scheduler = createControlPlane({ store: sqliteStore(":memory:") });
@@ -16,7 +12,7 @@ it("schema.sql shows what the fleet's migrations add on SQLite", async () => {
   const before = await read();
   await migrate(scheduler.connection);
   await expectSchemaFile("../schema/sqlite/schema.sql", addedTo(before, await read()), {
-    about: ["What the fleet's migrations add on SQLite to packages/scheduler/schema/sqlite."],
+    about: ["What the fleet's migrations add on SQLite to the scheduler's tables."],
     command: "npm run schema -w @mesh/fleet",
   });
 });

@@ -97,11 +97,10 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
   },
   "calendar-edit-is-silent": inScheduleState("warnings.length === 0 ? edit :", "true ? edit :"),
   "notifications-are-ignored": inScheduler("service/background", "worker.wake(works, ticket);"),
-  "end-gives-no-turn": inScheduler(
-    "stores/sqlite/upgrades/015-upkeep",
-    "coalesce(old.due_at, old.lease_expires_at, new.due_at) is not null",
-    "coalesce(old.due_at, new.due_at) is not null",
-  ),
+  "end-gives-no-turn": {
+    file: "scheduler/src/stores/sqlite/schema/schema.sql",
+    edit: ["old.lease_expires_at, new.due_at) is not null", "new.due_at) is not null"],
+  },
   "no-room-for-others": inScheduler(
     "stores/local-claim",
     "sumOf(others, ({ slots }) => slots)",

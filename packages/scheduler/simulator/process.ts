@@ -1,10 +1,11 @@
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { type HookCallbacks, promiseHooks } from "node:v8";
 import { compileFunction } from "node:vm";
 import * as dashboard from "@mesh/dashboard";
 import { build, type Plugin } from "esbuild";
+import { inlineSql, sqlFilesModule } from "../../config/inline-sql.ts";
 import type { Defect } from "./defects.ts";
 import type { Task, Timeline } from "./timeline.ts";
 
@@ -42,7 +43,7 @@ export async function compileLibrary(defect?: Defect): Promise<Program> {
       resolveDir: import.meta.dirname,
     },
     bundle: true,
-    plugins: partsOf(defect).map(withEdit),
+    plugins: [...partsOf(defect).map(withEdit), inlineSql],
     write: false,
     platform: "node",
     format: "cjs",
@@ -73,11 +74,15 @@ export function sourceWith({ file, edit: [fixed, broken] }: Defect) {
 
 function withEdit(defect: Defect): Plugin {
   const { path, contents } = sourceWith(defect);
+  // A `.sql` file reaches the bundle through the `sql-files.ts` beside it.
+  const [module, code] = path.endsWith(".sql")
+    ? [join(dirname(path), "sql-files.ts"), sqlFilesModule({ [basename(path)]: contents })]
+    : [path, contents];
   return {
     name: "defect",
     setup: ({ onLoad }) =>
       onLoad({ filter: /\.ts$/ }, (file) =>
-        file.path === path ? { contents, loader: "ts" } : null,
+        file.path === module ? { contents: code, loader: "ts" } : null,
       ),
   };
 }

@@ -8,8 +8,10 @@ import { readStatuses } from "./stores/postgres/commit-watcher.ts";
 import { postgresDatabase } from "./stores/postgres/database.ts";
 import { AWAIT_QUEUES, postgresExchange, postgresGroupWaker } from "./stores/postgres/exchange.ts";
 import { postgresExpiry } from "./stores/postgres/expiry.ts";
+import { grantStatements } from "./stores/postgres/grants.ts";
 import { migrateWithRetries } from "./stores/postgres/migrate.ts";
-import { grantStatements, migrationStatement } from "./stores/postgres/migrator/script.ts";
+import { schedulerMigrations } from "./stores/postgres/migrator/scheduler-migrations.ts";
+import { migrationStatement } from "./stores/postgres/migrator/script.ts";
 import { checkRole, checkSchema } from "./stores/postgres/names.ts";
 import { operationCaller } from "./stores/postgres/operations.ts";
 import { adoptPool, type PostgresPool } from "./stores/postgres/pool.ts";
@@ -21,7 +23,6 @@ import {
   guardTransaction,
   within,
 } from "./stores/postgres/transaction.ts";
-import { schedulerMigrations } from "./stores/postgres/upgrades/list.ts";
 import { quoteName } from "./stores/sql/base/builder.ts";
 import { sqlStore } from "./stores/sql/store.ts";
 import type { CallerTransactions, Store } from "./stores/store.ts";
@@ -138,6 +139,6 @@ export function grantsSql(options: {
   const schema = checkSchema(options.schema);
   const statements = enqueueOnly
     ? publicCallGrants(quoteName(schema), quoteName(role))
-    : grantStatements(schedulerMigrations(schema), role);
+    : grantStatements(schema, role);
   return `${statements.join(";\n")};\n`;
 }

@@ -1,9 +1,6 @@
 import { expect, it } from "vitest";
-import {
-  grantStatements,
-  type PostgresMigration,
-  postgresTarget,
-} from "../src/stores/postgres/migrator/script.ts";
+import { postgresTarget } from "../src/stores/postgres/migrator/script.ts";
+import type { PostgresMigration } from "../src/stores/postgres/upgrades/upgrade.ts";
 import { migrate, needsMigration } from "../src/stores/sql/base/migrate.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
@@ -11,11 +8,10 @@ import { postgresFixture } from "./postgres-fixture.ts";
 function releases() {
   const { admin, schema } = postgresFixture();
   const migrations: PostgresMigration[] = [
-    { tables: ["notes"], statements: [`create table ${schema}.notes (id int)`] },
+    { statements: [`create table ${schema}.notes (id int)`] },
     {
       isCompatible: true,
       marker: "notes_id",
-      sequences: ["ids"],
       statements: [
         `create index notes_id on ${schema}.notes (id)`,
         `create sequence ${schema}.ids`,
@@ -33,7 +29,6 @@ function releases() {
   });
   const send = async (text: string) => (await admin.query(text)).rows;
   return {
-    setOf,
     start: (release: number) => migrate(postgresTarget(setOf(release)), send),
     isDue: (release: number) => needsMigration(postgresTarget(setOf(release)), send),
   };
@@ -54,10 +49,4 @@ it("the next recorded migration locks out both releases, and may drop the marker
   expect(await isDue(3)).toBe(false);
   await expect(start(1)).rejects.toMatchObject({ code: "newer" });
   await expect(start(2)).rejects.toMatchObject({ code: "newer" });
-});
-
-it("grants cover what the migrations declare", () => {
-  const { setOf } = releases();
-  expect(grantStatements(setOf(1), "app").at(-1)).toMatch(/delete on \S+\.notes to "app"/);
-  expect(grantStatements(setOf(2), "app").at(-1)).toMatch(/usage on sequence \S+\.ids to "app"/);
 });

@@ -3,9 +3,9 @@ import { once } from "node:events";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler } from "../src/index.ts";
 import { grantsSql, migrate, migrationSql } from "../src/postgres.ts";
+import { schedulerMigrations } from "../src/stores/postgres/migrator/scheduler-migrations.ts";
 import { migrationStatement } from "../src/stores/postgres/migrator/script.ts";
 import { quoteIfReserved } from "../src/stores/postgres/names.ts";
-import { schedulerMigrations } from "../src/stores/postgres/upgrades/list.ts";
 import { postgresStore } from "../test/support/internal-stores.ts";
 import { waitUntil } from "../test/support/time.ts";
 import { freshDatabase } from "./fresh-database.ts";
@@ -17,14 +17,17 @@ async function atStepTwo() {
   const fixture = postgresFixture();
   const { admin, schema } = fixture;
   const all = schedulerMigrations(schema);
-  await admin.query(migrationStatement({ ...all, migrations: all.migrations.slice(0, 2) }));
+  const migrations = all.migrations.slice(0, 2);
+  await admin.query(
+    migrationStatement({ ...all, migrations, newTables: undefined, routines: undefined }),
+  );
   return fixture;
 }
 
 async function expectMigrated({ admin, schema }: Fixture) {
   await admin.query(`select began_at, attempts from ${schema}.pauses, ${schema}.job_view`);
   const { rows } = await admin.query(`select step from ${schema}.steps order by step`);
-  expect(rows.map(({ step }) => step)).toEqual(Array.from({ length: 26 }, (_, i) => i + 1));
+  expect(rows.map(({ step }) => step)).toEqual(Array.from({ length: 27 }, (_, i) => i + 1));
 }
 
 it("replicas wait for pg_dump with a warning, and the tables stay usable", async () => {

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import pg from "pg";
 import { describe, onTestFinished } from "vitest";
-import { ROUTINES_VERSION } from "../src/stores/postgres/routines/install.ts";
+import { ROUTINES_VERSION } from "../src/stores/sql/postgres-dialect.ts";
 import { jobViewContract } from "../test/contracts/job-view.ts";
 import { releasedErrorsContract } from "../test/contracts/released-errors.ts";
 import { releasedQueueContract } from "../test/contracts/released-queue.ts";
@@ -10,6 +10,7 @@ import { releasedSharedQueuesContract } from "../test/contracts/released-shared-
 import { releasedStepsContract } from "../test/contracts/released-steps.ts";
 import {
   BASIC_STORES,
+  catalogContract,
   fixture,
   QUEUE_STORES,
   type ReleasedStore,
@@ -25,17 +26,20 @@ import { freshDatabase } from "./fresh-database.ts";
 const isCurrent = (name: string): string => `${name} !~ '_v(?!${ROUTINES_VERSION}$)[0-9]+$'`;
 
 const SCHEMA = `
-  select concat_ws(' ', relname, relkind, relpersistence, reloptions) as definition
+  select concat_ws(' ', relname, relkind, relpersistence, relreplident, reloptions,
+      pg_get_viewdef(oid)) as definition
     from pg_class where relnamespace = 'mesh'::regnamespace and ${isCurrent("relname")}
-  union all select concat_ws(' ', table_name, ordinal_position, column_name, data_type,
-      is_nullable, column_default, collation_name)
+  union all select concat_ws(' ', table_name, column_name, data_type,
+      row_number() over (partition by table_name order by ordinal_position),
+      is_nullable, column_default, identity_generation, collation_name)
     from information_schema.columns where table_schema = 'mesh'
   union all select indexdef from pg_indexes where schemaname = 'mesh'
   union all select concat_ws(' ', conrelid::regclass, pg_get_constraintdef(oid))
     from pg_constraint where connamespace = 'mesh'::regnamespace
-  union all select pg_get_functiondef(oid) from pg_proc
+  union all select regexp_replace(pg_get_functiondef(oid), ' +', ' ', 'g') from pg_proc
     where pronamespace = 'mesh'::regnamespace and ${isCurrent("proname")}
-  union all select pg_get_triggerdef(oid) from pg_trigger where not tgisinternal
+  union all select concat_ws(' ', pg_get_triggerdef(oid), tgenabled)
+    from pg_trigger where not tgisinternal
   union all select 'migration ' || step from mesh.steps
   order by 1`;
 
@@ -61,6 +65,10 @@ function storeIn(folder: string): ReleasedStore {
   };
   return { kind: "postgres", folder, create };
 }
+
+describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)("on PostgreSQL", () => {
+  catalogContract(storeIn);
+});
 
 describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL).each(BASIC_STORES)(
   "the PostgreSQL dump of %s",

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { migrate, migrationSql } from "../src/postgres.ts";
-import { ROUTINES_VERSION } from "../src/stores/postgres/routines/install.ts";
+import { ROUTINES_VERSION } from "../src/stores/sql/postgres-dialect.ts";
 import { postgresStore } from "../test/support/internal-stores.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 

@@ -8,7 +8,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { z } from "zod";
 import type { HandlerContext } from "../src/index.ts";
 import { grantsSql, migrate, migrationSql } from "../src/postgres.ts";
-import { ROUTINES_VERSION } from "../src/stores/postgres/routines/install.ts";
+import { ROUTINES_VERSION } from "../src/stores/sql/postgres-dialect.ts";
 import { postgresStore } from "../test/support/internal-stores.ts";
 import { startPgBouncer } from "./pgbouncer.ts";
 import { postgresFixture, serverUrl } from "./postgres-fixture.ts";

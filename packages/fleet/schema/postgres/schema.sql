@@ -1,4 +1,4 @@
--- What the fleet's migrations add on PostgreSQL to packages/scheduler/schema/postgres.
+-- What the fleet's migrations add on PostgreSQL to the scheduler's tables.
 -- The triggers' functions are in src/db/notification-triggers.ts and src/db/problem-tables.ts.
 --
 -- Generated for reading only. After a new migration, run:

@@ -1,4 +1,4 @@
--- What the fleet's migrations add on SQLite to packages/scheduler/schema/sqlite.
+-- What the fleet's migrations add on SQLite to the scheduler's tables.
 --
 -- Generated for reading only. After a new migration, run:
 -- npm run schema -w @mesh/fleet

@@ -3,7 +3,7 @@ import type pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type SchedulerEvent } from "../../src/index.ts";
 import { grantsSql, migrate, postgresStore } from "../../src/postgres.ts";
-import { expectedIndexes } from "../../src/stores/postgres/errors.ts";
+import { expectedIndexes } from "../../src/stores/postgres/schema/schema.ts";
 import { fixture } from "../../test/contracts/released-store.ts";
 import { claimJobs } from "../../test/support/claims.ts";
 import { postgresFixture, serverUrl } from "../postgres-fixture.ts";
@@ -44,7 +44,7 @@ it("without its plain indexes a store works, and warns with the SQL that builds 
   const { admin, schema } = postgresFixture();
   await migrate(admin, { schema });
   const before = await indexesIn(admin, schema);
-  const expected = expectedIndexes(schema).map(({ name }) => name);
+  const expected = expectedIndexes(`"${schema}"`).map(({ name }) => name);
   expect(new Set(expected)).toEqual(new Set(before.map(({ name }) => name)));
   const plain = before.filter(({ is_unique }) => !is_unique);
   await admin.query(`drop index ${plain.map(({ name }) => `${schema}.${name}`)}`);

@@ -1,4 +1,4 @@
-// On PostgreSQL, the migration does not wait for processes of releases up to 0.5.0: it fences them.
+// On PostgreSQL, the migration does not wait for older processes: it fences them.
 
 import type { JobContext, Scheduler, SchedulerEvent } from "@mesh/scheduler";
 import { describe, expect, it, onTestFinished } from "vitest";
@@ -8,12 +8,11 @@ import { buildRelease, buildWorkTree, type Release } from "./releases.ts";
 
 const FENCED = /a newer release .* has migrated the tables, .*: stop it, and start that release/;
 const current = await buildWorkTree();
-const lastRelease = await buildRelease("5172e100");
+const lastRelease = await buildRelease("404e81f9");
 const releases = [
   ["preview 5", await buildRelease("c91b7496")],
-  ["preview 6", await buildRelease("531be66c")],
-  ["preview 7", await buildRelease("6ccc9d0e")],
-  ["0.5.0", lastRelease],
+  ["0.5.0", await buildRelease("5172e100")],
+  ["0.6.0", lastRelease],
 ] as const;
 
 function setUp() {
@@ -158,6 +157,6 @@ it("a logical replica that was migrated first accepts the steps of its publisher
   const recorded = await count();
   // A subscription applies its rows in this role.
   await admin.query(`begin; set local session_replication_role = replica;
-    insert into ${schema}.steps select generate_series(16, ${recorded + 1}); commit`);
+    insert into ${schema}.steps select generate_series(27, ${recorded + 1}); commit`);
   expect(await count()).toBe(recorded + 1);
 });

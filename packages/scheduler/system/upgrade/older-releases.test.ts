@@ -1,8 +1,8 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { Scheduler } from "../../src/index.ts";
 import { migrate, migrationSql } from "../../src/postgres.ts";
+import { schedulerMigrations } from "../../src/stores/postgres/migrator/scheduler-migrations.ts";
 import { postgresTarget } from "../../src/stores/postgres/migrator/script.ts";
-import { schedulerMigrations } from "../../src/stores/postgres/upgrades/list.ts";
 import { internalOf } from "../../src/stores/store.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 import { buildRelease, type Release } from "./releases.ts";

@@ -30,7 +30,7 @@ it("the migration makes the stored calls in their order, and refuses none", asyn
   for (const value of [1, 2]) await sql("select mesh.send($1, 'approval', $2)", [approval, value]);
   await sql("update mesh.requests set called_at = called_at - 3600000");
   await migrate(admin, { schema });
-  expect([await count("requests"), await count("jobs")]).toEqual([0, 7]);
+  expect(await count("jobs")).toBe(7);
   const worker = newWorker();
   await worker.runDue({ concurrency: 1 });
   expect(inputs.filter((input) => input !== 4)).toEqual([1, "12345678901234567890", 3]);
@@ -41,26 +41,25 @@ it("the migration makes the stored calls in their order, and refuses none", asyn
   ]);
 });
 
-it("the migration of a logical replica leaves the stored calls to its publisher", async () => {
+it("a logical replica keeps what its publisher still sends, and leaves the calls to it", async () => {
   const { admin, schema, sql, enqueue, count } = await releasedFixture();
   await enqueue("mail", 1);
-  await sql("insert into pg_subscription_rel values (1, 'mesh.requests'::regclass, 'r')");
+  await sql("insert into pg_subscription_rel values (1, 'mesh.jobs'::regclass, 'r')");
   await migrate(admin, { schema });
   expect([await count("requests"), await count("jobs")]).toEqual([1, 0]);
+  expect(await count("turns where first_rank = 0")).toBe(0);
 });
 
-it("a call that waits for the migration becomes a Job", async () => {
-  const { schema, sql, enqueue, count, begin, newWorker, inputs } = await releasedFixture();
+it("a call of 0.5.0 that waits for the migration fails, instead of being lost", async () => {
+  const { schema, sql, enqueue, begin } = await releasedFixture();
   const migration = await begin();
   await migration.query(migrationSql({ schema }));
-  const calling = enqueue("mail", "waited");
+  const calling = enqueue("mail", "waited").catch((error: unknown) => error);
   const waiting =
     "select count(*) from pg_locks where relation = 'mesh.requests'::regclass and not granted";
   await expect.poll(() => sql(waiting), WAIT).toBe("1");
   await migration.query("commit");
-  await calling;
-  await newWorker().runDue();
-  expect([inputs, await count("requests")]).toEqual([["waited"], 0]);
+  expect(await calling).toMatchObject({ message: expect.stringMatching(/does not exist/) });
 });
 
 it("100 000 calls in one statement notify once, and become Jobs in their order", async () => {

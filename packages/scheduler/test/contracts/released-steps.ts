@@ -110,9 +110,8 @@ export function releasedStepsContract(released: ReleasedStore): void {
   });
 
   it.runIf(hasRequests)("converts the calls from SQL, with their keys and delays", async () => {
-    const { database, runAt, outcomes } = await setUp();
+    const { runAt, outcomes } = await setUp();
     await runAt("11:39:59");
-    expect(await database.query("select from mesh.requests")).toEqual([]);
     const staged = ["ask by test", "first", "second"];
     expect(await outcomes("staged", "staged-late")).toEqual([staged, "pending"]);
     await runAt("11:40");

@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import type { Backlog } from "@mesh/views";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type JobHandlers, type WorkContext } from "../../src/index.ts";
@@ -123,18 +123,25 @@ export function releasedStoreContract(
     const count = stored.filter(({ status }) => status === "failed").length;
     expect(await scheduler.retryMany({})).toEqual({ count });
   });
+}
 
-  // An edit of a released migration reaches only new databases, so the two schemas would differ.
-  it("migrates to the schema of a new database: released migrations are unchanged", async () => {
-    const migrate = async (database: TestDatabase) => {
+/** Compares what `schema.sql` creates with what the upgrades make of each fixture. */
+export function catalogContract(storeIn: (folder: string) => ReleasedStore) {
+  const folders = readdirSync(new URL("../fixtures", import.meta.url), { withFileTypes: true })
+    .filter((entry) => entry.isDirectory())
+    .map(({ name }) => name);
+
+  it.each(folders)("the upgraded fixture %s has the catalog of a new database", async (folder) => {
+    const catalogOf = async (contents: "released" | "empty") => {
+      const database = await storeIn(folder).create(contents);
       const store = database.store(() => WRITTEN_AT);
       await store.open();
       await store.close();
       return database.schema();
     };
-    const upgraded = await migrate(await create("released"));
+    const upgraded = await catalogOf("released");
     expect(JSON.stringify(upgraded)).toContain("ledger");
-    expect(await migrate(await create("empty"))).toEqual(upgraded);
+    expect(await catalogOf("empty")).toEqual(upgraded);
   });
 }
 

@@ -11,6 +11,7 @@ import { releasedSharedQueuesContract } from "../contracts/released-shared-queue
 import { releasedStepsContract } from "../contracts/released-steps.ts";
 import {
   BASIC_STORES,
+  catalogContract,
   fixture,
   QUEUE_STORES,
   type ReleasedStore,
@@ -24,9 +25,12 @@ import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();
 
+/** The order of a table's indexes is included, because the planner breaks ties by it. */
 const SCHEMA = `
   select sql from sqlite_master where sql is not null and name not like 'sqlite_%'
-  union all select 'migration ' || step from mesh_steps`;
+  union all select 'migration ' || step from mesh_steps
+  union all select group_concat(name) from (select * from sqlite_master order by rowid)
+    where type = 'index' and sql is not null group by tbl_name`;
 
 function query(file: string, sql: string): Record<string, unknown>[] {
   const database = new DatabaseSync(file);
@@ -37,8 +41,15 @@ function query(file: string, sql: string): Record<string, unknown>[] {
 
 function schemaOf(file: string) {
   const rows = query(file, SCHEMA) as { sql: string }[];
-  // SQLite keeps each statement as it was written, and whitespace is not part of the schema.
-  return rows.map(({ sql }) => sql.match(/\w+|\S/g)?.join(" ")).sort();
+  // SQLite keeps each statement as it was written, with its comments and whitespace.
+  return rows
+    .map(({ sql }) =>
+      sql
+        .replace(/--.*/g, "")
+        .match(/\w+|\S/g)
+        ?.join(" "),
+    )
+    .sort();
 }
 
 function scratchFile(): string {
@@ -59,6 +70,8 @@ function storeIn(folder: string): ReleasedStore {
   };
   return { kind: "sqlite", folder, create };
 }
+
+catalogContract(storeIn);
 
 describe.each(BASIC_STORES)("the SQLite file of %s", (folder) => {
   const released = storeIn(folder);

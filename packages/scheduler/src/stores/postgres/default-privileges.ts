@@ -4,7 +4,7 @@ import type { StoreWarning } from "../notifications.ts";
 import { quoteName } from "../sql/base/builder.ts";
 import type { PooledSessions } from "./pooled-sessions.ts";
 import { PUBLIC_CALLS } from "./routines/install.ts";
-import { schedulerMigrations } from "./upgrades/list.ts";
+import { relationsOf } from "./schema/schema.ts";
 
 /**
  * The other roles that can reach the Jobs through default privileges. $1 is the schema, $2 its
@@ -45,9 +45,8 @@ export async function exposureWarning(
   schema: string,
 ): Promise<StoreWarning | undefined> {
   const qualified = (name: string): string => `${quoteName(schema)}.${name}`;
-  const { migrations, migrationsTable } = schedulerMigrations(schema);
-  const declared = migrations.flatMap(({ tables = [], views = [] }) => [...tables, ...views]);
-  const tables = [...new Set([migrationsTable, ...declared])].map(qualified);
+  const relations = relationsOf(quoteName(schema));
+  const tables = [qualified("steps"), ...relations.tables, ...relations.views];
   const functions = PUBLIC_CALLS.map(qualified);
   const values = [schema, JSON.stringify(tables), JSON.stringify(functions)];
   const [{ roles } = {}] = await sessions

@@ -2,10 +2,10 @@ import { isStoreError, StoreError, type StoreErrorCode } from "../../errors/erro
 import type { Exec } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { quoteName } from "../sql/base/builder.ts";
-import { type Index, indexesOf } from "../sql/base/migrate.ts";
+import type { Index } from "../sql/base/migrate.ts";
 import { OWN_TRANSACTION } from "./migrator/table-lock.ts";
 import { RENAMED } from "./routines/maintenance.ts";
-import { schedulerMigrations } from "./upgrades/list.ts";
+import { expectedIndexes } from "./schema/schema.ts";
 
 export const IDLE_TIMEOUT = "25P03";
 export const LOCK_TIMEOUT = "55P03";
@@ -108,7 +108,7 @@ export function translate(error: unknown): unknown {
   // "undefined table" error.
   const schema = sqlStateOf(error) === "42P01" && /(\w+)\.jobs_unique\b/.exec(String(error))?.[1];
   if (schema) {
-    const missing = expectedIndexes(schema).filter(({ name }) => name === "jobs_unique");
+    const missing = expectedIndexes(quoteName(schema)).filter(({ name }) => name === "jobs_unique");
     return missingIndexError(schema, missing, error);
   }
   const cause = causeOf(error);
@@ -244,22 +244,6 @@ export function missingIndexError(
 export function missingIndexWarning(schema: string, missing: readonly Index[]): StoreWarning {
   const message = `${describe(schema, missing)}, so some statements read whole tables`;
   return { code: "missingIndex", message: `${message}\nhelp: ${rebuild(schema, missing)}` };
-}
-
-/** The indexes and primary keys of an up-to-date schema. */
-export function expectedIndexes(schema: string): readonly Index[] {
-  const { migrations } = schedulerMigrations(schema);
-  const keys = migrations
-    .flatMap(({ statements }) => statements)
-    .flatMap((statement): Index | [] => {
-      const [, table, name] = /^(?:create|alter) table (\S+\.(\w+))/.exec(statement) ?? [];
-      const [, columns, column] =
-        /primary key \((.*?)\)|(\w+) \w+ primary key/.exec(statement) ?? [];
-      if (table === undefined || (columns ?? column) === undefined) return [];
-      const create = `alter table ${table} add primary key (${columns ?? column})`;
-      return { name: `${name}_pkey`, table, isUnique: true, create };
-    });
-  return [...keys, ...indexesOf(migrations)];
 }
 
 export const isKey = ({ name }: Index): boolean => name.endsWith("_pkey");

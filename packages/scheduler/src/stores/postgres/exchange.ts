@@ -22,11 +22,11 @@ import { select } from "../sql/base/builder.ts";
 import type { JobDriver, SqlDatabase } from "../sql/base/dialect.ts";
 import { takenJob } from "../sql/base/job-rows.ts";
 import { byKey, flaggedEnds, notifyEnds, updateRows, writeRows } from "../sql/jobs.ts";
+import { versioned } from "../sql/postgres-dialect.ts";
 import { isUsualSuccess, successValues, writtenBy } from "./batch-writes.ts";
 import { LOCK_TIMEOUT, sqlStateOf } from "./errors.ts";
 import type { CallOperation } from "./operations.ts";
 import type { PooledSessions } from "./pooled-sessions.ts";
-import { versioned } from "./routines/install.ts";
 import type { Session } from "./session.ts";
 
 /**

@@ -6,9 +6,9 @@ import type { Exec } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { INDEX_ORDER, quoteName } from "../sql/base/builder.ts";
 import type { Index } from "../sql/base/migrate.ts";
-import { expectedIndexes, isKey, missingIndexError, missingIndexWarning } from "./errors.ts";
-import { isUnfinished } from "./migrator/deferred.ts";
+import { isKey, missingIndexError, missingIndexWarning } from "./errors.ts";
 import { advanceSequences } from "./routines/maintenance.ts";
+import { expectedIndexes, isUnfinished } from "./schema/schema.ts";
 
 export interface ServerSettings {
   /** Whether `PREPARE TRANSACTION` is enabled. */
@@ -33,7 +33,7 @@ export async function checkHealth(
   schema: string,
   { warn, isSingleClient }: HealthOptions,
 ): Promise<ServerSettings> {
-  const indexes = expectedIndexes(schema);
+  const indexes = expectedIndexes(quoteName(schema));
   const [facts = {}] = await exec(inspection(quoteName(schema), indexes), []);
   // Older releases of PGlite show only their compiler, Emscripten, in `version()`.
   if (/PGlite|Emscripten/.test(String(facts.version)) && !isSingleClient) {

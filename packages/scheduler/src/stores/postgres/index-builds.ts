@@ -14,11 +14,11 @@ import {
   isBuilt,
   isInvalid,
   largeTableOf,
-  unfinishedTable,
   type WithLargeTable,
 } from "./migrator/deferred.ts";
 import { migrationLock, migrationStatement, type PostgresMigrations } from "./migrator/script.ts";
 import { lockTables } from "./migrator/table-lock.ts";
+import { unfinishedTable } from "./schema/schema.ts";
 
 /** What a migrating process does next: build an index, wait for another process, or stop. */
 export type BuildDecision =

@@ -6,13 +6,16 @@ import { migrate, needsMigration } from "../sql/base/migrate.ts";
 import { LOCK_TIMEOUT, PERMISSION_DENIED, sqlStateOf } from "./errors.ts";
 import { advance, type BuildDecision, findBlocker } from "./index-builds.ts";
 import { canFinish } from "./migrator/deferred.ts";
+import {
+  OLDER_WORKER,
+  STOP_OLDER_WORKERS,
+  schedulerMigrations,
+} from "./migrator/scheduler-migrations.ts";
 import { migrationLock, postgresTarget } from "./migrator/script.ts";
 import type { Timeouts } from "./pool.ts";
 import type { PooledSessions } from "./pooled-sessions.ts";
 import { explainUnsupported } from "./server-kind.ts";
 import type { Session } from "./session.ts";
-import { OLDER_WORKER, STOP_OLDER_WORKERS } from "./upgrades/014-keys.ts";
-import { schedulerMigrations } from "./upgrades/list.ts";
 import { sleep, UNLIMITED_MS } from "./waiting.ts";
 
 /**

@@ -1,10 +1,10 @@
 import { randomInt } from "node:crypto";
 import type { Row } from "../database.ts";
+import { versioned } from "../sql/postgres-dialect.ts";
 import { noRowsIfDenied, PERMISSION_DENIED, sqlStateOf, unconfirmedCommit } from "./errors.ts";
 import { quoteIfReserved } from "./names.ts";
 import { ignore } from "./pool.ts";
 import type { PooledSessions } from "./pooled-sessions.ts";
-import { versioned } from "./routines/install.ts";
 import type { Session } from "./session.ts";
 import { setTimerWithGrace } from "./waiting.ts";
 

@@ -9,7 +9,7 @@ import { where } from "./lists.ts";
  * The version of the SQL functions and triggers in `postgres/routines`. Raise it with any change to
  * them; a test compares it with a hash of their text.
  */
-export const ROUTINES_VERSION = 17;
+export const ROUTINES_VERSION = 18;
 
 /**
  * The name under which a routine's type or function is installed. Trigger functions have no version
@@ -17,8 +17,8 @@ export const ROUTINES_VERSION = 17;
  */
 export const versioned = (name: string): string => `${name}_v${ROUTINES_VERSION}`;
 
-/** The setting that a write of a schedule must set, which releases up to 0.5.0 do not. */
-export const RELEASE_SETTING = "mesh.routines_version";
+/** The setting by which a write of a schedule shows its release to `refuse_older_release`. */
+const RELEASE_SETTING = "mesh.routines_version";
 
 /**
  * A placeholder at the end of a `where` clause. In a caller's transaction, it is replaced by a

@@ -1,82 +1,24 @@
 import { migrationError, StoreError } from "../../errors/errors.ts";
-import type { Migration, MigrationTarget, Script } from "../sql/base/migrate.ts";
-import { indexesOf, migrateSync } from "../sql/base/migrate.ts";
+import { type MigrationTarget, migrateSync } from "../sql/base/migrate.ts";
 import type { Lock } from "./lock.ts";
-import { createMigrationsTable, sqliteTarget } from "./migration-sql.ts";
+import { createMigrationsTable, recordSteps, sqliteTarget } from "./migration-sql.ts";
 import { usedByOlderProcess } from "./older-processes.ts";
-import { query, type SqliteDatabase } from "./statement.ts";
+import { type SchemaObject, schemaObjects } from "./schema/schema.ts";
+import { hasTable, query, type SqliteDatabase } from "./statement.ts";
 import { hasTables } from "./transaction.ts";
-import { hasTable, pendingStatements, triggersOf } from "./upgrade.ts";
-import { createTables } from "./upgrades/001-create-tables.ts";
-import { listsAndPauses } from "./upgrades/002-lists-and-pauses.ts";
-import { failedRuns } from "./upgrades/003-failed-runs.ts";
-import { queue } from "./upgrades/004-queue.ts";
-import { flowControl } from "./upgrades/005-flow-control.ts";
-import { jobCounts } from "./upgrades/006-job-counts.ts";
-import { jobData } from "./upgrades/007-job-data.ts";
-import { scheduleKeys } from "./upgrades/008-schedule-keys.ts";
-import { rollups } from "./upgrades/009-rollups.ts";
-import { deadlines } from "./upgrades/010-deadlines.ts";
-import { turns } from "./upgrades/011-turns.ts";
-import { sharedQueues } from "./upgrades/012-shared-queues.ts";
-import {
-  COUNT_TRIGGERS,
-  countsAndRequeued,
-  START_COUNTING,
-} from "./upgrades/013-counts-and-requeued.ts";
-import { waits } from "./upgrades/014-waits.ts";
-import { upkeep } from "./upgrades/015-upkeep.ts";
-import { DROP_KEEP_CHILD, lockOut } from "./upgrades/016-lock-out.ts";
-import { runTurns } from "./upgrades/017-run-turns.ts";
-import { orderAndPatches } from "./upgrades/018-order-and-patches.ts";
-import { firstStart } from "./upgrades/019-first-start.ts";
-import { groupLimits } from "./upgrades/020-group-limits.ts";
-import { declarations } from "./upgrades/021-declarations.ts";
-import type { CompatibleMigration } from "./upgrades/upgrade.ts";
-
-/**
- * The migrations that are recorded as rows of `mesh_steps`. Only append to this list: a released
- * one never changes.
- */
-const MIGRATIONS: readonly Migration[] = [
-  createTables,
-  listsAndPauses,
-  failedRuns,
-  queue,
-  flowControl,
-  jobCounts,
-  jobData,
-  scheduleKeys,
-  rollups,
-  deadlines,
-  turns,
-  sharedQueues,
-  countsAndRequeued,
-  lockOut,
-  runTurns,
-  orderAndPatches,
-  firstStart,
-  groupLimits,
-  declarations,
-];
-
-/** The migrations that record no step. They run before `lockOut`, as a part of its step. */
-const COMPATIBLE_MIGRATIONS: readonly CompatibleMigration[] = [waits, upkeep];
+import { inferApplied, LATEST_STEP, migrationsFor } from "./upgrade.ts";
 
 const MIGRATIONS_TABLE = "mesh_steps";
 const BEFORE_NAME = /^create (?:table|view|trigger|index|unique index) (?:if not exists )?/;
-const CREATE_OR_DROP = /^(create|drop) (?:table|view|index|unique index) (?:if exists )?(\w+)/;
+/** The tables that opening creates again if they were dropped, since Mesh can do without the rows. */
+const RESTORED_TABLES: readonly string[] = ["mesh_job_counts", "mesh_notices", "mesh_sweeps"];
 
 /**
  * Returns the SQL that creates the scheduler's tables in a database that has none of them, for your
  * own migration tool. It neither begins nor commits a transaction.
  */
 export function migrationSql(): string {
-  const compatible = COMPATIBLE_MIGRATIONS.flatMap(({ statements }) => statements);
-  const statements = [
-    createMigrationsTable(MIGRATIONS_TABLE),
-    ...targetOf("the database", compatible).upgradeFrom(0),
-  ];
+  const statements = [createMigrationsTable(MIGRATIONS_TABLE), ...newTables(schemaObjects())];
   return `${statements.join(";\n")};\n`;
 }
 
@@ -89,7 +31,6 @@ export function migrateSqlite(
   database.exec("begin immediate");
   try {
     makeTables(database, file, isAlone);
-    restoreCounts(database);
     finish();
     database.exec("commit");
   } catch (error) {
@@ -109,13 +50,9 @@ export function checkMigrated(database: SqliteDatabase, file: string): void {
     ? query(database, `select max(step) as step from ${MIGRATIONS_TABLE}`)
     : [];
   const applied = Number(last?.step ?? 0);
-  const { latestMigration, newer } = targetOf(file);
-  if (applied > latestMigration) throw new StoreError("newer", newer.reason, newer.help);
-  if (
-    applied === latestMigration &&
-    pendingStatements(database, COMPATIBLE_MIGRATIONS).length === 0
-  )
-    return;
+  const { reason, help } = newerRelease(file);
+  if (applied > LATEST_STEP) throw new StoreError("newer", reason, help);
+  if (applied === LATEST_STEP && RESTORED_TABLES.every((name) => hasTable(database, name))) return;
   throw notMigrated(file, applied === 0 ? "has no Mesh tables" : "is from an older release");
 }
 
@@ -146,9 +83,22 @@ export function makeTables(database: SqliteDatabase, file: string, isAlone: Lock
   const home = homeOf(database);
   const exec: Exec = (statement) =>
     void database.exec(statement.replace(BEFORE_NAME, (start) => `${start}${home}.`));
-  const target = targetOf(file, pendingStatements(database, COMPATIBLE_MIGRATIONS));
+  const objects = schemaObjects();
+  const listMissing = (): readonly SchemaObject[] => {
+    const rows = query(database, `select name from ${home}.sqlite_master`);
+    const existing = new Set(rows.map(({ name }) => name));
+    return objects.filter(({ name }) => !existing.has(name));
+  };
+  const target = sqliteTarget({
+    migrationsTable: MIGRATIONS_TABLE,
+    migrations: migrationsFor(database),
+    newer: newerRelease(file),
+    inferApplied: () => inferApplied(file),
+  });
   const upgradeFrom = (applied: number): readonly string[] => {
-    if (applied > 0 && !isAlone()) throw usedByOlderProcess(database, file);
+    // An application's test cleanup may have dropped only the tables that it knows.
+    if (applied === 0) return newTables(listMissing());
+    if (!isAlone()) throw usedByOlderProcess(database, file);
     return target.upgradeFrom(applied);
   };
   migrateSync({ ...target, upgradeFrom }, (text) => {
@@ -156,16 +106,18 @@ export function makeTables(database: SqliteDatabase, file: string, isAlone: Lock
     exec(text);
     return [];
   });
-  // Restore a table of those migrations that was dropped later.
-  const repeated = pendingStatements(database, COMPATIBLE_MIGRATIONS);
-  if (repeated.length > 0) for (const statement of [...repeated, DROP_KEEP_CHILD]) exec(statement);
-  const objects = query(database, `select name from ${home}.sqlite_master`);
-  const existing = new Set(objects.map(({ name }) => name));
-  restoreIndexes(exec, existing, file);
-  for (const [name, create] of triggersOf([...COMPATIBLE_MIGRATIONS, lockOut])) {
-    if (!existing.has(name)) exec(create);
-  }
+  restore(listMissing(), exec, file);
 }
+
+const newTables = (objects: readonly SchemaObject[]): readonly string[] => [
+  ...objects.map(({ create }) => create),
+  recordSteps(MIGRATIONS_TABLE, 0, LATEST_STEP),
+];
+
+const newerRelease = (file: string): MigrationTarget["newer"] => ({
+  reason: `${file} was written by a newer release of @mesh/scheduler`,
+  help: "install that release, or a newer one",
+});
 
 /**
  * Runs a statement. What it creates goes into the database with the Jobs, which may be attached.
@@ -180,11 +132,12 @@ function homeOf(database: SqliteDatabase): string {
 }
 
 /**
- * Recreates dropped indexes: statements name them in `indexed by`, and unique keys rely on them.
+ * Creates dropped objects again: statements name indexes in `indexed by`, unique keys rely on them,
+ * and waiting Jobs on the triggers.
  */
-function restoreIndexes(exec: Exec, existing: ReadonlySet<unknown>, file: string): void {
-  const indexes = indexesOf([...MIGRATIONS, ...COMPATIBLE_MIGRATIONS]);
-  for (const { name, create } of indexes.filter((index) => !existing.has(index.name))) {
+function restore(missing: readonly SchemaObject[], exec: Exec, file: string): void {
+  for (const { type, name, create } of missing) {
+    if (type === "view" || (type === "table" && !RESTORED_TABLES.includes(name))) continue;
     try {
       exec(create);
     } catch (error) {
@@ -194,63 +147,9 @@ function restoreIndexes(exec: Exec, existing: ReadonlySet<unknown>, file: string
       throw new StoreError("damaged", reason, "delete the duplicate rows, and start again", error);
     }
   }
-}
-
-/**
- * Rebuilds `mesh_job_counts` if a trigger that maintains it was dropped, alone or with its table.
- */
-function restoreCounts(database: SqliteDatabase): void {
-  const triggers = query(database, "select name from sqlite_master where type = 'trigger'");
-  const existing = new Set(triggers.map(({ name }) => name));
-  if (Object.keys(COUNT_TRIGGERS).every((name) => existing.has(name))) return;
-  for (const statement of START_COUNTING) database.exec(statement);
-}
-
-/** `compatible` has the statements of `COMPATIBLE_MIGRATIONS` that the tables lack. */
-function targetOf(file: string, compatible: readonly string[] = []): MigrationTarget {
-  return sqliteTarget({
-    migrationsTable: MIGRATIONS_TABLE,
-    migrations: MIGRATIONS.map((migration) =>
-      migration === lockOut ? { statements: [...compatible, ...lockOut.statements] } : migration,
-    ),
-    newer: {
-      reason: `${file} was written by a newer release of @mesh/scheduler`,
-      help: "install that release, or a newer one",
-    },
-    inferApplied: () => inferApplied(file),
-  });
-}
-
-/**
- * Infers the schema's version when `mesh_steps` is empty: it is the last migration whose tables,
- * views and indexes exist. A schema-only dump, or a test cleanup that empties every table, leaves
- * that state.
- */
-function* inferApplied(file: string): Script<number> {
-  const existing = new Set((yield "select name from sqlite_master").map((row) => row.name));
-  for (let applied = MIGRATIONS.length; applied > 0; applied -= 1) {
-    const [before, expected] = [objectsAt(applied - 1), objectsAt(applied)];
-    const found = expected.find((name) => existing.has(name) && !before.includes(name));
-    if (found === undefined) continue;
-    const missing = expected.filter((name) => !existing.has(name));
-    if (missing.length === 0) return applied;
-    throw new StoreError(
-      "failed",
-      `the tables in ${file} are incomplete: mesh_steps is empty, but ${found} already exists`,
-      `create ${missing.join(", ")} as in migrationSql(), or drop the scheduler's tables ` +
-        "if you do not need their rows: nothing was changed",
-    );
-  }
-  return 0;
-}
-
-/** The names of the tables, views and indexes that exist after `step`. */
-function objectsAt(applied: number): readonly string[] {
-  const names = new Set<string>();
-  for (const statement of MIGRATIONS.slice(0, applied).flatMap(({ statements }) => statements)) {
-    const [, verb, name = ""] = CREATE_OR_DROP.exec(statement.trimStart()) ?? [];
-    if (verb === "create") names.add(name);
-    if (verb === "drop") names.delete(name);
-  }
-  return [...names];
+  if (!missing.some(({ name }) => name.startsWith("mesh_count_"))) return;
+  // The trigger `mesh_count_again` counts the Jobs of each deleted row that is not zero.
+  exec(`insert or replace into mesh_job_counts
+    select distinct namespace, work, 1, 0, 0, 0 from mesh_jobs`);
+  exec("delete from mesh_job_counts");
 }

@@ -18,7 +18,6 @@ export interface SqliteMigrations {
  */
 export function sqliteTarget(set: SqliteMigrations): MigrationTarget {
   const { migrationsTable, migrations, newer, inferApplied } = set;
-  const record = (applied: number) => `insert into ${migrationsTable} values (${applied})`;
   return {
     latestMigration: migrations.length,
     newer,
@@ -29,14 +28,20 @@ export function sqliteTarget(set: SqliteMigrations): MigrationTarget {
       const [last] = yield `select step from ${migrationsTable} order by step desc limit 1`;
       if (last !== undefined) return Number(last.step);
       const inferred = inferApplied === undefined ? 0 : yield* inferApplied();
-      for (let applied = 1; applied <= inferred; applied += 1) yield record(applied);
+      if (inferred > 0) yield recordSteps(migrationsTable, 0, inferred);
       return inferred;
     },
-    upgradeFrom: (applied) =>
-      migrations
-        .slice(applied)
-        .flatMap(({ statements }, i) => [...statements, record(applied + i + 1)]),
+    upgradeFrom: (applied) => [
+      ...migrations.slice(applied).flatMap(({ statements }) => statements),
+      recordSteps(migrationsTable, applied, migrations.length),
+    ],
   };
+}
+
+/** The statement that records the steps after `applied`, up to `last`. */
+export function recordSteps(table: string, applied: number, last: number): string {
+  const rows = Array.from({ length: last - applied }, (_, i) => `(${applied + i + 1})`);
+  return `insert into ${table} values ${rows.join(", ")}`;
 }
 
 export const createMigrationsTable = (name: string): string =>

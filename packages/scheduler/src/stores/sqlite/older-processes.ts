@@ -4,8 +4,7 @@
 import { isStoreError, StoreError } from "../../errors/errors.ts";
 import { realTimers, sleep } from "../../model/real-timers.ts";
 import type { StoreWarning } from "../notifications.ts";
-import { query, type SqliteDatabase } from "./statement.ts";
-import { hasTable } from "./upgrade.ts";
+import { hasTable, query, type SqliteDatabase } from "./statement.ts";
 
 /** How long opening waits for older processes. It exceeds the default grace period of a `stop`. */
 const WAIT_MS = 30_000;

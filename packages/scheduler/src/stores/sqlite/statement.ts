@@ -187,3 +187,6 @@ function asValue(database: SqliteDatabase, value: unknown): unknown {
  */
 const consumesMark = (database: SqliteDatabase): boolean =>
   query(database, "select 1 where length(?) = 0", BYTE_ORDER_MARK).length > 0;
+
+export const hasTable = (database: SqliteDatabase, name: string): boolean =>
+  query(database, `select 1 from pragma_table_info('${name}')`).length > 0;

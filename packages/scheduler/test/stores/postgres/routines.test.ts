@@ -1,12 +1,13 @@
 import { createHash } from "node:crypto";
 import { expect, it } from "vitest";
 import { migrationSql } from "../../../src/postgres.ts";
-import { ROUTINES_VERSION, routines } from "../../../src/stores/postgres/routines/install.ts";
+import { routines } from "../../../src/stores/postgres/routines/install.ts";
+import { ROUTINES_VERSION } from "../../../src/stores/sql/postgres-dialect.ts";
 
 it("a change of a routine has a new version, without which no existing schema would get it", () => {
   const text = routines('"mesh"').statements.join(";").replace(/--.*/g, "").replace(/\s+/g, " ");
   const hash = createHash("sha256").update(text).digest("hex").slice(0, 12);
-  expect({ [ROUTINES_VERSION]: hash }, "raise ROUTINES_VERSION").toEqual({ 17: "e20379555478" });
+  expect({ [ROUTINES_VERSION]: hash }, "raise ROUTINES_VERSION").toEqual({ 18: "97b6b7247b55" });
 });
 
 it("the migration has no numbered parameter, which pg-promise would try to fill in", () => {

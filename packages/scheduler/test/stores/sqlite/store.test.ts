@@ -2,6 +2,7 @@ import { copyFileSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { lockSqlite, migrationSql } from "../../../src/sqlite.ts";
+import { MIGRATIONS } from "../../../src/stores/sqlite/upgrades/list.ts";
 import { fixture } from "../../contracts/released-store.ts";
 import { sqliteStore } from "../../support/internal-stores.ts";
 import { connectionTo, linkTo, newFile, onLockWait, schedulerOn } from "../../support/sqlite.ts";
@@ -134,7 +135,9 @@ it.each([
   ["without mesh_steps", `${migrationSql()} drop table mesh_steps`],
   ...[1, 2, 3].map((step) => [
     `at the unrecorded step ${step}`,
-    `${migrationSql().split(`insert into mesh_steps values (${step})`)[0]} delete from mesh_steps`,
+    MIGRATIONS.slice(0, step)
+      .flatMap(({ statements }) => statements)
+      .join(";"),
   ]),
 ])("the tables of migrationSql() open %s", async (_, sql) => {
   const [file, usual] = [newFile(), newFile()];

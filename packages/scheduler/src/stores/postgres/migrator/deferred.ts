@@ -5,23 +5,16 @@
 // does not declare that work finished.
 
 import { quoteName } from "../../sql/base/builder.ts";
-import { type Index, indexesOf, type Migration } from "../../sql/base/migrate.ts";
+import { type Index, indexesOf } from "../../sql/base/migrate.ts";
+import { isUnfinished, unfinishedTable } from "../schema/schema.ts";
+import type { PostgresMigration } from "../upgrades/upgrade.ts";
 import { lockTables } from "./table-lock.ts";
-
-/** A migration with statements that run after the last step. */
-export interface Deferrable extends Migration {
-  /**
-   * Statements that derive rows from the large table. They run again whenever a later migration has
-   * deferred work, so they must be safe to repeat.
-   */
-  readonly backfills?: readonly string[];
-}
 
 export interface WithLargeTable {
   readonly schema: string;
   /** The table that grows without bound. Its indexes are deferred, except for unique ones. */
   readonly largeTable: string;
-  readonly migrations: readonly Deferrable[];
+  readonly migrations: readonly PostgresMigration[];
 }
 
 /**
@@ -29,16 +22,6 @@ export interface WithLargeTable {
  * migration's own transaction.
  */
 const SMALL_BYTES = 16_000_000;
-
-/**
- * The name of the table that exists while deferred work is left, with a row for each index build
- * that was begun. `schema` must be quoted.
- */
-export const unfinishedTable = (schema: string): string => `${schema}.unfinished_migration`;
-
-/** An SQL condition: a migration of any release has left deferred work. `schema` must be quoted. */
-export const isUnfinished = (schema: string): string =>
-  `(to_regclass('${unfinishedTable(schema)}') is not null)`;
 
 /** An SQL condition: deferred work is left, and this release knows all of it. */
 export function canFinish({ schema, migrations }: WithLargeTable): string {
@@ -66,7 +49,10 @@ export const deferredIndexes = (set: WithLargeTable): readonly Index[] =>
  * The statements of a migration that run at once, under its table locks. If it has deferred work,
  * they also create the table that records this.
  */
-export function immediateStatements(set: WithLargeTable, migration: Deferrable): readonly string[] {
+export function immediateStatements(
+  set: WithLargeTable,
+  migration: PostgresMigration,
+): readonly string[] {
   const { statements, backfills } = migration;
   const deferred = deferredIndexes(set).map(({ create }) => create);
   const immediate = statements.filter((statement) => !deferred.includes(statement));

@@ -1,63 +1,10 @@
 import { quoteName } from "../../sql/base/builder.ts";
 import type { MigrationTarget } from "../../sql/base/migrate.ts";
-import {
-  type Deferrable,
-  finishingBlock,
-  immediateStatements,
-  type WithLargeTable,
-} from "./deferred.ts";
+import type { Repair } from "../routines/call-privileges.ts";
+import type { Routines } from "../routines/install.ts";
+import type { PostgresMigration } from "../upgrades/upgrade.ts";
+import { finishingBlock, immediateStatements, type WithLargeTable } from "./deferred.ts";
 import { LOCK_MS, lockTables, type TableLock } from "./table-lock.ts";
-
-/**
- * A migration of a PostgreSQL schema. Its fields name objects without the schema. Its statements
- * may use any dollar quote but `$migration$`.
- */
-export type PostgresMigration = Deferrable & {
-  /**
-   * Tables to lock before the migration, besides those that `tablesLockedBy` finds in its
-   * statements.
-   */
-  readonly locks?: readonly string[];
-  /**
-   * This and the next three fields list the objects that the migration creates, so that a
-   * restricted role can be granted privileges on them.
-   */
-  readonly tables?: readonly string[];
-  readonly views?: readonly string[];
-  readonly sequences?: readonly string[];
-  readonly functions?: readonly string[];
-  /**
-   * The name of a relation or composite type that the migration creates. Its existence proves that
-   * this and all earlier migrations were applied.
-   */
-  readonly marker?: string;
-  /** Functions and triggers. They are created again for a new version, and after a rename. */
-  readonly routines?: {
-    /** An SQL condition: the installed routines are up to date, and are for this schema name. */
-    readonly areCurrent: string;
-    /** The statements that install the routines. They are safe to repeat. */
-    readonly statements: readonly string[];
-  };
-} & (
-    | { readonly isCompatible?: false }
-    // A compatible migration lets the previous release keep working. That release would refuse to
-    // start on a step that it does not know, so no step is recorded, and only the object named by
-    // `marker` shows that the migration was applied.
-    | { readonly isCompatible: true; readonly marker: string }
-  );
-
-type Routines = NonNullable<PostgresMigration["routines"]>;
-
-/**
- * A fix for something that an up-to-date schema can lose, such as a revoked privilege after a
- * restore. It locks no table, and a store works without it.
- */
-export interface Repair {
-  /** An SQL condition: the repair is needed, and this session is allowed to make it. */
-  readonly isNeeded: string;
-  /** PL/pgSQL that does nothing unless it is needed. */
-  readonly statement: string;
-}
 
 /** The migrations of one set of tables. The names must be safe inside a string literal. */
 export interface PostgresMigrations {
@@ -72,7 +19,11 @@ export interface PostgresMigrations {
   readonly lockOrder?: readonly string[];
   /** The table that grows without bound, if any: see deferred.ts. */
   readonly largeTable?: string;
+  /** The statements that a new database gets in place of all migrations, if any. */
+  readonly newTables?: readonly string[] | undefined;
   readonly migrations: readonly PostgresMigration[];
+  /** They are installed after the last migration, because they need the columns of all. */
+  readonly routines?: Routines | undefined;
   readonly repair?: Repair;
   readonly newer: MigrationTarget["newer"];
 }
@@ -93,15 +44,11 @@ export function postgresTarget(
     *readApplied() {
       const [steps] = yield `select ${exists(set, set.migrationsTable)} as present`;
       if (!steps?.present) return 0;
-      const stale = set.migrations.flatMap(({ routines }, i) =>
-        routines === undefined ? [] : `case when not (${routines.areCurrent}) then ${i} end`,
-      );
       const [row] = yield `select ${[...columns, lastApplied(set)].join(", ")} as step,
-        least(${[latestMigration, ...stale].join(", ")}) as current_step`;
+        ${set.routines?.areCurrent ?? true} as has_routines`;
       const applied = Number(row?.step);
-      return applied > latestMigration
-        ? applied
-        : Math.min(applied, Number(row?.current_step ?? applied));
+      // Outdated routines count as a missing last step.
+      return applied === latestMigration && !row?.has_routines ? applied - 1 : applied;
     },
     // The step is not passed on, because the statement reads it again under the migration lock.
     upgradeFrom: () => [upgradeStatement(set, "ifSmall")],
@@ -132,7 +79,12 @@ const REQUIRE_UTF8 = `if applied_step = 0 and current_setting('server_encoding')
  */
 function upgradeStatement(set: PostgresMigrations, finishes: "always" | "ifSmall"): string {
   const schema = quoteName(set.schema);
-  const blocks = set.migrations.map((migration, i) => applyIfPending(set, migration, i + 1));
+  const blocks = [
+    ...createIfNew(set),
+    `  ${lockTables(pendingLocks(set), set.lockTimeoutMs)};`,
+    ...set.migrations.map((migration, i) => applyIfPending(set, migration, i + 1)),
+    ...installIfStale(set),
+  ];
   if (set.repair !== undefined) blocks.push(`  ${set.repair.statement};`);
   if (hasLargeTable(set)) blocks.push(finishingBlock(set, finishes));
   return `do $migration$
@@ -150,43 +102,11 @@ begin
   create table if not exists ${schema}.${set.migrationsTable} (step int primary key);
   applied_step := ${lastApplied(set)};
   ${REQUIRE_UTF8};
-  ${lockTables(pendingLocks(set), set.lockTimeoutMs)};
 ${blocks.join("\n")}
   perform set_config('lock_timeout', previous_lock_timeout, true);
 end
 $migration$`;
 }
-
-/**
- * The statements that grant `role` what it needs to use the tables. Objects are named one by one,
- * because the schema may also hold those of the application.
- */
-export function grantStatements(set: PostgresMigrations, role: string): readonly string[] {
-  const schema = quoteName(set.schema);
-  const declared = (kind: "tables" | "views" | "sequences" | "functions") =>
-    set.migrations.flatMap((migration) => migration[kind] ?? []);
-  const grant = (privileges: string, name: string): string =>
-    `grant ${privileges} ${schema}.${name} to ${quoteName(role)}`;
-  const grants = [
-    ...declared("views").map((view) => grant("select on", view)),
-    ...declared("tables").map((table) => grant("select, insert, update, delete on", table)),
-    ...declared("sequences").map((sequence) => grant("update, usage on sequence", sequence)),
-    ...declared("functions").map((name) => grant("execute on function", name)),
-  ];
-  return [
-    `grant usage on schema ${schema} to ${quoteName(role)}`,
-    grant("select on", set.migrationsTable),
-    ...grants.map(ifExists),
-  ];
-}
-
-/**
- * Wraps a grant so that it ignores a missing object, because grants may run before the upgrade that
- * adds the object.
- */
-const ifExists = (grant: string): string =>
-  `do 'begin ${grant.replaceAll("'", "''")};
-    exception when undefined_table or undefined_function then null; end'`;
 
 /**
  * Patterns for the commands that lock a table or view against writes. Each ends before its name.
@@ -216,41 +136,62 @@ export const tablesLockedBy = ({
  * step by step would deadlock with workers, and a timeout would waste the earlier steps.
  */
 function pendingLocks(set: PostgresMigrations): readonly TableLock[] {
-  const lockedBy = set.migrations.map(tablesLockedBy);
-  return [...new Set([...(set.lockOrder ?? []), ...lockedBy.flat()])].flatMap((name) => {
-    const lastMigration = lockedBy.findLastIndex((names) => names.includes(name)) + 1;
-    if (lastMigration === 0) return [];
-    const stale = set.migrations.flatMap(({ routines }, i) =>
-      routines !== undefined && lockedBy[i]?.includes(name) ? isStale(set, routines) : [],
-    );
-    const when = [`applied_step < ${lastMigration}`, ...stale].join(" or ");
-    return { table: `${quoteName(set.schema)}.${name}`, when };
+  const { migrations, routines, lockOrder = [] } = set;
+  const lockedBy = migrations.map(tablesLockedBy);
+  const names = new Set([...lockOrder, ...lockedBy.flat(), ...(routines?.tables ?? [])]);
+  return [...names].flatMap((name) => {
+    const lastMigration = lockedBy.findLastIndex((locked) => locked.includes(name)) + 1;
+    const reasons = [
+      ...(lastMigration > 0 ? [`applied_step < ${lastMigration}`] : []),
+      ...(routines?.tables.includes(name) ? [isStale(set, routines)] : []),
+    ];
+    if (reasons.length === 0) return [];
+    return { table: `${quoteName(set.schema)}.${name}`, when: reasons.join(" or ") };
   });
+}
+
+/** The block that creates the tables of a new database, after which no migration is pending. */
+function createIfNew(set: PostgresMigrations): readonly string[] {
+  if (set.newTables === undefined) return [];
+  const { length } = set.migrations;
+  const statements = [...set.newTables, recordSteps(set, length), `applied_step := ${length}`];
+  return [when("applied_step = 0", statements)];
 }
 
 function applyIfPending(
   set: PostgresMigrations,
   migration: PostgresMigration,
-  applied: number,
+  step: number,
 ): string {
-  const schema = quoteName(set.schema);
-  const record = `insert into ${schema}.${set.migrationsTable}
-      select generate_series(1, ${applied}) except select step from ${schema}.${set.migrationsTable}
-      on conflict do nothing`;
-  const when = (condition: string, statements: readonly string[]): string =>
-    `  if ${condition} then
-    ${statements.join(";\n    ")};
-  end if;`;
-  const { isCompatible, routines } = migration;
   const statements = hasLargeTable(set)
     ? immediateStatements(set, migration)
     : migration.statements;
-  const once = when(
-    `applied_step < ${applied}`,
-    isCompatible ? statements : [...statements, record],
-  );
-  if (routines === undefined) return once;
-  return `${once}\n${when(isStale(set, routines), routines.statements)}`;
+  const recorded = migration.isCompatible ? statements : [...statements, recordSteps(set, step)];
+  return when(`applied_step < ${step}`, recorded);
+}
+
+/** The blocks that install the routines, and then run the conversions of pending migrations. */
+function installIfStale(set: PostgresMigrations): readonly string[] {
+  const { migrations, routines } = set;
+  if (routines === undefined) return [];
+  return [
+    when(isStale(set, routines), routines.statements),
+    ...migrations.flatMap(({ conversions }, i) =>
+      conversions === undefined ? [] : when(`applied_step <= ${i}`, conversions(routines.nameOf)),
+    ),
+  ];
+}
+
+const when = (condition: string, statements: readonly string[]): string =>
+  `  if ${condition} then
+    ${statements.join(";\n    ")};
+  end if;`;
+
+function recordSteps({ schema, migrationsTable }: PostgresMigrations, last: number): string {
+  const table = `${quoteName(schema)}.${migrationsTable}`;
+  return `insert into ${table}
+      select generate_series(1, ${last}) except select step from ${table}
+      on conflict do nothing`;
 }
 
 const isStale = ({ migrations }: PostgresMigrations, { areCurrent }: Routines): string =>

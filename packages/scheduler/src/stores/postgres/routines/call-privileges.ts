@@ -1,8 +1,18 @@
 // PostgreSQL lets every role execute a new function, so the migration revokes that for the
 // functions that applications call. A restore without privileges brings the default back.
 
-import type { Repair } from "../migrator/script.ts";
 import { listWriters, PUBLIC_CALLS } from "./install.ts";
+
+/**
+ * A fix for something that an up-to-date schema can lose, such as a revoked privilege after a
+ * restore. It locks no table, and a store works without it.
+ */
+export interface Repair {
+  /** An SQL condition: the repair is needed, and this session is allowed to make it. */
+  readonly isNeeded: string;
+  /** PL/pgSQL that does nothing unless it is needed. */
+  readonly statement: string;
+}
 
 /**
  * The repair that revokes the default right of `public` to call `mesh.enqueue` and `mesh.send`.

@@ -1,4 +1,4 @@
-// Installs the SQL functions and triggers in `../routines`. They are code, so each release installs
+// Installs the SQL functions and triggers of this folder. They are code, so each release installs
 // its own. The functions that a release calls have its version in their names, and coexist with
 // those of other releases. Triggers, and the functions that applications call, exist only once: the
 // highest version installs them.
@@ -18,19 +18,30 @@ import {
   versioned,
 } from "../../sql/postgres-dialect.ts";
 import { MAX_UNREAD } from "../../waits.ts";
-import type { PostgresMigration } from "../migrator/script.ts";
-import { TURN_LIST } from "../upgrades/016-upkeep.ts";
 import { namesOwnSchema, recount, refuseOtherSchema, renumberAfterRestart } from "./maintenance.ts";
 import { SQL_FILES } from "./sql-files.ts";
 
-export { ROUTINES_VERSION, versioned };
+/** Functions and triggers. They are created again for a new version, and after a rename. */
+export interface Routines {
+  /** An SQL condition: the installed routines are up to date, and are for this schema name. */
+  readonly areCurrent: string;
+  /** The statements that install the routines. They are safe to repeat. */
+  readonly statements: readonly string[];
+  /** The tables that have triggers, which an installation must lock. */
+  readonly tables: readonly string[];
+  /** Returns the qualified name under which a function is installed. */
+  readonly nameOf: (name: string) => string;
+}
+
+/** The second key of the index `turns_by_handlers`, spelled as in `schema.sql`. */
+const TURN_LIST = "coalesce(hash_array_extended(only_for, 0) & 9223372036854775807 | 1, 0)";
 
 const read = (...names: readonly string[]): string =>
   names.map((name) => SQL_FILES[`${name}.sql`]).join("\n");
 const TYPES = read("types");
 const CLAIM = ["limits", "picks", "turns", "inspect", "claim"];
 const CALLED = read(...CLAIM, "operations");
-const TRIGGERS = read("wake-triggers", "notice-triggers", "maintenance-triggers", "stored-calls");
+const TRIGGERS = read("wake-triggers", "notice-triggers", "maintenance-triggers");
 const PUBLIC = read("public-writes", "public-calls");
 
 /** The functions that applications call, with their arguments. Their names have no version. */
@@ -48,20 +59,15 @@ const declaredIn = (text: string): readonly string[] =>
 /** The functions that a restricted role must be able to call. */
 export const FUNCTIONS: readonly string[] = declaredIn(CALLED + TRIGGERS + PUBLIC).map(versioned);
 
-/** The tables that have triggers, which an upgrade of the routines locks. */
-export const TRIGGER_TABLES: readonly string[] = [
-  "jobs",
-  "handlers",
-  "work_pauses",
-  "group_limits",
-  "job_counts",
-  "job_data",
-  "dependencies",
-  "requests",
-];
+/** The name and the table of each trigger. */
+const listTriggers = (): readonly (readonly [name: string, table: string])[] =>
+  Array.from(
+    TRIGGERS.matchAll(/^create trigger (\w+) .* on mesh\.(\w+)/gm),
+    ([, name = "", table = ""]) => [name, table],
+  );
 
-/** The functions and triggers of the latest migration. They need its columns. */
-export function routines(schema: string): NonNullable<PostgresMigration["routines"]> {
+/** The functions and triggers of this release in the quoted `schema`. */
+export function routines(schema: string): Routines {
   // Every release replaces this function when it installs its triggers, so its text shows which
   // version they have.
   const witness = "count_jobs";
@@ -69,13 +75,14 @@ export function routines(schema: string): NonNullable<PostgresMigration["routine
   const hasTypes = `to_regtype('${schema}.${versioned("queue_facts")}') is not null`;
   return {
     areCurrent: `${hasTriggers} and ${namesOwnSchema(schema, versioned("exchange"))}`,
+    tables: listTriggers().map(([, table]) => table),
+    nameOf: (name) => `${schema}.${versioned(name)}`,
     // Rendered on demand, because a store that opens a migrated schema needs only `areCurrent`.
     get statements() {
       return [
         `if not (${hasTypes}) then\n${render(TYPES, schema)}end if`,
         `if not (${hasTriggers}) then\n${installPublicCalls(schema)};\nend if`,
         `if not (${hasTriggers}) then\n${dropTriggers(schema)};\n${render(TRIGGERS, schema)}end if`,
-        ...REMOVED_FUNCTIONS.map((name) => dropUnusedFunction(schema, name)),
         `begin\n${render(CALLED, schema)}end`,
         grantToWriters(schema),
       ];
@@ -168,58 +175,17 @@ const isUpToDate = (schema: string, name: string): string =>
     from 'routines version ([0-9]+)')::int >= ${ROUTINES_VERSION}, false)`;
 
 /**
- * Triggers that earlier releases installed, and that an upgrade drops. In a renamed schema, they
- * would fail the writes of a migration.
+ * PL/pgSQL that drops the triggers, so that they can be created again. It checks `pg_trigger`
+ * itself, because `drop trigger if exists` would print notices.
  */
-const REMOVED_TRIGGERS = {
-  jobs: [
-    "wake_on_insert",
-    "wake_on_update",
-    "wake_on_delete",
-    "protect_reservation",
-    "notice_other_claim",
-    "keep_unique_key",
-    "keep_before_delete",
-    "wake_after_delete",
-    "notice_after_delete",
-    "forget_on_truncate",
-  ],
-  work_pauses: ["wake_on_resume"],
-  requests: ["restore_place_on_delete"],
-  handlers: [
-    "wake_on_new_limits",
-    "wake_on_first_limits",
-    "wake_on_new_queue",
-    "wake_on_first_queue",
-  ],
-};
-
-/**
- * PL/pgSQL that drops the triggers of this and earlier releases. It checks `pg_trigger` itself,
- * because `drop trigger if exists` would print notices.
- */
-export function dropTriggers(schema: string): string {
-  const created = TRIGGERS.matchAll(/^create (?:constraint )?trigger (\w+) .* on mesh\.(\w+)/gm);
-  const removed = Object.entries(REMOVED_TRIGGERS).flatMap(([table, names]) =>
-    names.map((name) => [name, table]),
-  );
-  return [...Array.from(created, (match) => match.slice(1)), ...removed]
+const dropTriggers = (schema: string): string =>
+  listTriggers()
     .map(
       ([name, table]) => `if exists (select from pg_trigger
         where tgrelid = to_regclass('${schema}.${table}') and tgname = '${name}')
       then drop trigger ${name} on ${schema}.${table}; end if`,
     )
     .join(";\n");
-}
-
-/** The functions of removed triggers. */
-const REMOVED_FUNCTIONS = ["notice_deletion", "restore_place"];
-
-/** Drops a trigger's function, unless it is a user's own. */
-const dropUnusedFunction = (schema: string, name: string): string =>
-  `if exists (select from pg_proc where oid = to_regprocedure('${schema}.${name}()')
-      and strpos(prosrc, 'routines version') > 0)
-    then drop function ${schema}.${name}(); end if`;
 
 /** A query for the quoted names of the roles that may write Jobs. */
 export const listWriters = (schema: string): string =>

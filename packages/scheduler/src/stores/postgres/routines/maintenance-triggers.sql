@@ -2,7 +2,7 @@
 
 -- A count of queues() and of the lists is the sum of its rows in job_counts. Writers only append,
 -- so they never wait for each other. A running Job is counted as pending, so only its insert, its
--- end and its deletion write a row. Migration 6 has created the four triggers.
+-- end and its deletion write a row.
 create or replace function mesh.count_jobs() returns trigger language plpgsql as $$
 declare
   written int;
@@ -68,19 +68,22 @@ begin
   having sum(count) <> 0;
 end $$;
 
+create trigger count_insert after insert on mesh.jobs
+referencing new table as new_jobs
+for each statement execute function mesh.count_jobs();
+
+create trigger count_delete after delete on mesh.jobs
+referencing old table as old_jobs
+for each statement execute function mesh.count_jobs();
+
+create trigger count_truncate after truncate on mesh.jobs
+for each statement execute function mesh.count_jobs();
+
 -- Neither a lease nor a reservation changes a count.
 create trigger count_update after update on mesh.jobs
 referencing old table as old_jobs new table as new_jobs
 for each statement when (coalesce(current_setting('mesh.claim_step', true), '') = '')
 execute function mesh.count_jobs();
-
--- Earlier triggers counted running Jobs apart, and no later write would subtract those rows.
-insert into mesh.job_counts
-select namespace, work, moved.status, moved.sign * sum(count)
-from mesh.job_counts c, (values ('pending', 1), ('running', -1)) moved (status, sign)
-where c.status = 'running'
-group by namespace, work, moved.status, moved.sign
-having sum(count) <> 0;
 
 create or replace function mesh.recount_jobs() returns trigger language plpgsql as $$
 begin

@@ -2,7 +2,7 @@
 // them, or copies them without their sequences.
 
 import { COUNTED_STATUS } from "../../sql/postgres-dialect.ts";
-import { isUnfinished } from "../migrator/deferred.ts";
+import { isUnfinished } from "../schema/schema.ts";
 
 /** The SQLSTATE that a function raises if its schema was renamed after it was installed. */
 export const RENAMED = "MSH01";

@@ -1,9 +1,8 @@
-import type { PostgresMigration } from "../migrator/script.ts";
+import type { PostgresMigration } from "./upgrade.ts";
 
 /** Jobs, schedules, the ledger of runs, and the evidence of decisions. */
 export const createTables = (schema: string): PostgresMigration => ({
   marker: "ledger_last",
-  tables: ["jobs", "schedules", "ledger", "decisions"],
   statements: [
     `create table ${schema}.jobs (
       namespace text not null, id text not null, version int not null, work text not null,

@@ -1,9 +1,8 @@
-import type { PostgresMigration } from "../migrator/script.ts";
+import type { PostgresMigration } from "./upgrade.ts";
 
 /** The global pause, and indexes for listing new Jobs, failed Jobs and skipped runs. */
 export const listsAndPauses = (schema: string): PostgresMigration => ({
   marker: "schedules_troubled",
-  tables: ["pauses"],
   statements: [
     `create index jobs_newest on ${schema}.jobs (created_at)`,
     `create index jobs_failed on ${schema}.jobs (created_at) where status = 'failed'`,

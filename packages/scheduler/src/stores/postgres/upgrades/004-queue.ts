@@ -1,5 +1,5 @@
-import type { PostgresMigration } from "../migrator/script.ts";
 import { createJobView } from "./004-job-view.ts";
+import type { PostgresMigration } from "./upgrade.ts";
 
 /**
  * Gives leases, remote assignments and reservations columns of their own, and indexes waiting Jobs
@@ -9,8 +9,6 @@ export const queue = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "jobs_queue",
   locks: ["jobs"],
-  sequences: ["jobs_seq_seq"],
-  views: ["job_view"],
   statements: [
     // The low fillfactor leaves room in each page for a second version of each row, so that
     // reserving a Job is a HOT update, which writes no index.

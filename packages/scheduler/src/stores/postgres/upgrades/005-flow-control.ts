@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../migrator/script.ts";
+import type { PostgresMigration } from "./upgrade.ts";
 
 /**
  * Adds the keys, indexes and tables of flow control. The indexes are partial, so a Job without flow
@@ -8,7 +8,6 @@ export const flowControl = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "jobs_sorted",
   locks: ["jobs"],
-  tables: ["handlers", "work_pauses", "rate_starts", "workers"],
   statements: [
     `alter table ${schema}.jobs add column unique_key text collate "C"`,
     `alter table ${schema}.jobs add column debounce_key text collate "C"`,

@@ -1,11 +1,10 @@
-import type { PostgresMigration } from "../migrator/script.ts";
+import type { PostgresMigration } from "./upgrade.ts";
 
 /** Counts Jobs by handler and status, and indexes the filters of `jobs()`. */
 export const jobCounts = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "jobs_by_group",
   locks: ["jobs"],
-  tables: ["job_counts"],
   statements: [
     // A count is the sum of all rows with its key. Writers only append rows, so they never wait for
     // each other.
@@ -16,8 +15,7 @@ export const jobCounts = (schema: string): PostgresMigration => ({
       count bigint not null)`,
     // Logical replication refuses deletes from a table without a key.
     `alter table ${schema}.job_counts replica identity full`,
-    `insert into ${schema}.job_counts
-      select namespace, work, status, count(*) from ${schema}.jobs group by 1, 2, 3`,
+    // The backfill of migration 12 counts the existing Jobs.
     grantToWriters(schema),
     countFunction(schema),
     ...Object.entries(TRANSITION_TABLES).map(

@@ -1,11 +1,10 @@
-import type { PostgresMigration } from "../migrator/script.ts";
+import type { PostgresMigration } from "./upgrade.ts";
 
 /** Adds results, steps, progress, logs and dependencies. */
 export const jobData = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "jobs_awaited",
   locks: ["jobs"],
-  tables: ["job_data", "dependencies"],
   statements: [
     `alter table ${schema}.jobs add column result text`,
     `alter table ${schema}.jobs add column is_awaited boolean not null default false`,

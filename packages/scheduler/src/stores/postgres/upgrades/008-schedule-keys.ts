@@ -1,11 +1,10 @@
-import type { PostgresMigration } from "../migrator/script.ts";
+import type { PostgresMigration } from "./upgrade.ts";
 
 /** Adds the keys and owners of schedules. */
 export const scheduleKeys = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "schedules_declared",
   locks: ["schedules"],
-  tables: [],
   statements: [
     `alter table ${schema}.schedules add column declared_name text`,
     `alter table ${schema}.schedules add column key text`,

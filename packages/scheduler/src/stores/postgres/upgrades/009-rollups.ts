@@ -1,11 +1,10 @@
-import type { PostgresMigration } from "../migrator/script.ts";
+import type { PostgresMigration } from "./upgrade.ts";
 
 /** Adds the roll-ups behind the dashboard's charts, and indexes cancelled Jobs for its list. */
 export const rollups = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "rollups_pkey",
   locks: ["jobs"],
-  tables: ["rollups"],
   statements: [
     `create table ${schema}.rollups (
       step_ms int not null,

@@ -1,7 +1,5 @@
-import type { PostgresMigration } from "../migrator/script.ts";
 import { createJobView } from "./004-job-view.ts";
-
-const WAITING = "due_at is not null and worker is null";
+import type { PostgresMigration } from "./upgrade.ts";
 
 /** Adds the table `turns`, from which claims serve the groups of a queue in round-robin order. */
 export const turns = (schema: string): PostgresMigration => ({
@@ -10,8 +8,6 @@ export const turns = (schema: string): PostgresMigration => ({
   // not do, because an operator may drop it.
   marker: "claim_state",
   locks: ["jobs", "handlers", "work_pauses", "workers", "job_counts"],
-  tables: ["turns", "key_locks"],
-  sequences: ["turns_seq_seq", "job_data_seq_seq"],
   statements: [
     // Rows are ordered by transaction id (`xid`), because a snapshot tells which transactions can
     // still commit a row. That gives claims a cursor that never skips a row.
@@ -30,14 +26,6 @@ export const turns = (schema: string): PostgresMigration => ({
     `alter table ${schema}.turns replica identity full`,
     // Each statement must have only one index that fits it, whatever the statistics say. So the
     // predicates differ, and some keys are expressions that no older index can be ordered by.
-    `create index turns_ready on ${schema}.turns (work, xid, seq) where ready_at = 0`,
-    `create index turns_of_group on ${schema}.turns (work, group_key, xid) where ready_at < 1`,
-    `create index turns_timed on ${schema}.turns (work, ready_at) where ready_at > 0`,
-    `create index turns_bookmarks on ${schema}.turns (work, group_key, seq) where is_bookmark`,
-    `create index jobs_ranked on ${schema}.jobs (work, group_key, (-priority::bigint), due_at, seq)
-      where ${WAITING} and lane = 'sorted'`,
-    `create index jobs_delayed_in_group on ${schema}.jobs (work, group_key, (seq + 0))
-      where ${WAITING} and lane = 'delayed' and group_key <> ''`,
     `create index jobs_leases_in_group on ${schema}.jobs (work, group_key, (seq + 0))
       where lease_expires_at is not null and group_key <> ''`,
     `create index jobs_of_debounce_key on ${schema}.jobs (work, debounce_key, seq)

@@ -1,5 +1,4 @@
-import type { PostgresMigration } from "../migrator/script.ts";
-import { recount } from "../routines/maintenance.ts";
+import type { PostgresMigration } from "./upgrade.ts";
 
 /** Lets handlers share a queue, and an operator override a queue's limits. It touches no Job. */
 export const sharedQueues = (schema: string): PostgresMigration => ({
@@ -22,15 +21,24 @@ export const sharedQueues = (schema: string): PostgresMigration => ({
   ],
   // Write the rows that the triggers would have written for Jobs that predate the triggers.
   backfills: [
-    `insert into ${schema}.turns (work, group_key, first_rank, first_due_at, first_seq)
+    `insert into ${schema}.turns (work, group_key)
       select coalesce((select queue from ${schema}.handlers where work = j.work), j.work),
-        group_key, min(-priority::bigint), min(due_at), min(seq)
+        group_key
       from ${schema}.jobs j
       where group_key <> '' and lane = 'sorted' and due_at is not null and worker is null
       group by j.work, group_key
       order by min(seq)`,
     // Recount the Jobs: after a schema was renamed, earlier releases kept writing its counts under
     // the original name.
-    recount(schema),
+    `perform pg_advisory_xact_lock(
+        hashtext('mesh:recount'), '${schema}.job_counts'::regclass::int);
+      insert into ${schema}.job_counts
+      select namespace, work, status, sum(count)
+      from (select namespace, work, case status when 'running' then 'pending' else status end
+          as status, 1 as count from ${schema}.jobs
+        union all
+        select namespace, work, status, -count from ${schema}.job_counts) differences
+      group by 1, 2, 3
+      having sum(count) <> 0`,
   ],
 });

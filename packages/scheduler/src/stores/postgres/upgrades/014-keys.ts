@@ -1,6 +1,5 @@
-import type { PostgresMigration } from "../migrator/script.ts";
-import { dropTriggers } from "../routines/install.ts";
 import { dropPreviousRelease } from "./004-queue.ts";
+import type { PostgresMigration } from "./upgrade.ts";
 
 /** The SQLSTATE that a migration raises while a worker of an incompatible release is running. */
 export const OLDER_WORKER = "MSH03";
@@ -21,7 +20,7 @@ export const keys = (schema: string): PostgresMigration => ({
     // Drop the triggers first: in a renamed schema, they would fail the update in
     // `dropPreviousRelease`. Installing the routines creates them again.
     `if ${servesPreviewTwo(schema)} then
-      ${[dropTriggers(schema), ...dropPreviousRelease(schema)].join(";\n      ")};
+      ${[dropTriggers(schema, PREVIEW_TRIGGERS), ...dropPreviousRelease(schema)].join(";\n      ")};
     end if`,
     // Record the steps up to 13. Release 2726143 (preview 4) knows them, and earlier releases
     // refuse to start on a step that they do not know.
@@ -51,6 +50,44 @@ export const keys = (schema: string): PostgresMigration => ({
     `create type ${schema}.has_keys as ()`,
   ],
 });
+
+/** The triggers that release 2726143 (preview 4) added, and the one that it replaced. */
+export const PREVIEW_TRIGGERS: Triggers = {
+  jobs: [
+    "count_update",
+    "forget_on_delete",
+    "forget_on_truncate",
+    "keep_unique_key",
+    "notice_other_claim",
+    "protect_reservation",
+    "wake_on_delete",
+    "wake_on_insert",
+    "wake_on_update",
+  ],
+  job_counts: ["recount_on_delete"],
+  work_pauses: ["wake_on_resume"],
+  handlers: [
+    "wake_on_first_limits",
+    "wake_on_first_queue",
+    "wake_on_new_limits",
+    "wake_on_new_queue",
+  ],
+};
+
+/** The names of triggers, by their table. */
+type Triggers = Readonly<Record<string, readonly string[]>>;
+
+/** PL/pgSQL that drops those triggers that exist. `drop trigger if exists` would print notices. */
+export const dropTriggers = (schema: string, triggers: Triggers): string =>
+  Object.entries(triggers)
+    .flatMap(([table, names]) =>
+      names.map(
+        (name) => `if exists (select from pg_trigger
+        where tgrelid = to_regclass('${schema}.${table}') and tgname = '${name}')
+      then drop trigger ${name} on ${schema}.${table}; end if`,
+      ),
+    )
+    .join(";\n");
 
 /**
  * The tolerance for timestamps that workers wrote, since a process only estimates the server's

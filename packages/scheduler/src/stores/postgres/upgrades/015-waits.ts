@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../migrator/script.ts";
+import type { PostgresMigration } from "./upgrade.ts";
 
 /**
  * Adds child Jobs, and the table `notices`, whose rows name the Jobs whose wait may be over. It
@@ -8,7 +8,6 @@ export const waits = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "notices",
   locks: ["jobs", "handlers", "work_pauses", "job_counts", "job_data", "dependencies"],
-  tables: ["notices"],
   statements: [
     `alter table ${schema}.jobs
       add column parent_id text collate "C",

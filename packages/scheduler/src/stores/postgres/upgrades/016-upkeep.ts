@@ -1,10 +1,10 @@
-import type { PostgresMigration } from "../migrator/script.ts";
+import type { PostgresMigration } from "./upgrade.ts";
 
 /**
  * An SQL expression that indexes the list of handlers in `turns.only_for`: 0 without a list, and
  * otherwise a positive hash. The list itself can be too long for an index entry.
  */
-export const TURN_LIST = "coalesce(hash_array_extended(only_for, 0) & 9223372036854775807 | 1, 0)";
+const TURN_LIST = "coalesce(hash_array_extended(only_for, 0) & 9223372036854775807 | 1, 0)";
 
 /**
  * Adds the table and indexes with which background work reads only what has changed. The indexes on
@@ -14,7 +14,6 @@ export const upkeep = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "sweeps",
   locks: ["schedules", "jobs", "work_pauses", "job_counts", "turns"],
-  tables: ["sweeps"],
   statements: [
     `create table ${schema}.sweeps (
       settings text not null,

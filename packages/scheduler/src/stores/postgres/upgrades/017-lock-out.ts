@@ -1,8 +1,8 @@
-import type { PostgresMigration } from "../migrator/script.ts";
 import { isCurrent, OLDER_WORKER, STOP_OLDER_WORKERS } from "./014-keys.ts";
+import type { PostgresMigration } from "./upgrade.ts";
 
-/** The indexes of migration 11 that only release 2726143 (preview 4) reads. */
-export const UNUSED_INDEXES: readonly string[] = [
+/** The indexes that release 2726143 (preview 4) built, and that no other reads. */
+const UNUSED_INDEXES: readonly string[] = [
   "jobs_ranked",
   "jobs_delayed_in_group",
   "turns_ready",

@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../migrator/script.ts";
+import type { PostgresMigration } from "./upgrade.ts";
 
 /**
  * Adds the table `requests`, which holds calls of `mesh.enqueue` and `mesh.send` until they are
@@ -7,8 +7,6 @@ import type { PostgresMigration } from "../migrator/script.ts";
 export const requests = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "requests",
-  tables: ["requests"],
-  sequences: ["requests_seq_seq"],
   statements: [
     `create table ${schema}.requests (
       namespace text collate "C" not null,

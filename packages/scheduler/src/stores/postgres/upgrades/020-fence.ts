@@ -1,6 +1,5 @@
-import { RELEASE_SETTING } from "../../sql/postgres-dialect.ts";
-import type { PostgresMigration } from "../migrator/script.ts";
 import { OLDER_WORKER } from "./014-keys.ts";
+import type { PostgresMigration } from "./upgrade.ts";
 
 /** A function body that fails. The advice is in the message, because no driver prints a hint. */
 const REFUSE = `$$
@@ -18,12 +17,12 @@ const REFUSE = `$$
 export const fence = (schema: string): PostgresMigration => ({
   marker: "has_fence",
   statements: [
-    refuseOlderClaims(schema),
+    refuseOlderClaims(schema, "[1-9]|1[01]"),
     `create function ${schema}.refuse_older_release() returns trigger language plpgsql
       as ${REFUSE}`,
     // Only a decision or an edit sets `runs`, so the end of a run does not fire this trigger.
     `create trigger refuse_older_release after update of runs on ${schema}.schedules for each row
-      when (coalesce(current_setting('${RELEASE_SETTING}', true), '') = '')
+      when (coalesce(current_setting('mesh.routines_version', true), '') = '')
       execute function ${schema}.refuse_older_release()`,
     skipReplicatedSteps(schema),
     // An empty type whose existence shows that this migration was applied.
@@ -31,12 +30,12 @@ export const fence = (schema: string): PostgresMigration => ({
   ],
 });
 
-/** PL/pgSQL that replaces the body of the function `claim` in the routines up to version 11. */
-const refuseOlderClaims = (schema: string): string => `declare
+/** PL/pgSQL that replaces the body of `claim` in the routines whose version matches `versions`. */
+export const refuseOlderClaims = (schema: string, versions: string): string => `declare
       older oid;
     begin
       for older in select oid from pg_proc
-        where pronamespace = '${schema}'::regnamespace and proname ~ '^claim_v([1-9]|1[01])$'
+        where pronamespace = '${schema}'::regnamespace and proname ~ '^claim_v(${versions})$'
           and prorettype::regtype::text ~ 'exchange_row_v[0-9]+$'
       loop
         execute format('create or replace function %s(%s) returns %s language plpgsql as %L',

@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../migrator/script.ts";
+import type { PostgresMigration } from "./upgrade.ts";
 
 /**
  * Adds `handlers.patch` for the limits that `setLimits` has named, and lets the Jobs without a

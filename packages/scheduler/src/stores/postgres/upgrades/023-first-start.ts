@@ -1,5 +1,5 @@
-import type { PostgresMigration } from "../migrator/script.ts";
 import { replaceJobView } from "./011-turns.ts";
+import type { PostgresMigration } from "./upgrade.ts";
 
 const firstOf = (field: string): string =>
   `jsonb_path_query_first(parsed.history, '$.tasks[*].${field}')::numeric`;

@@ -1,9 +1,8 @@
-import type { PostgresMigration } from "../migrator/script.ts";
+import type { PostgresMigration } from "./upgrade.ts";
 
 /** Adds the limits that single groups have of their own. The column `work` is the queue. */
 export const groupLimits = (schema: string): PostgresMigration => ({
   marker: "group_limits",
-  tables: ["group_limits"],
   statements: [
     `create table ${schema}.group_limits (
       work text not null,

@@ -1,9 +1,8 @@
-import type { PostgresMigration } from "../migrator/script.ts";
+import type { PostgresMigration } from "./upgrade.ts";
 
 /** Adds the settings that processes share, and what each worker declares. */
 export const declarations = (schema: string): PostgresMigration => ({
   marker: "shared_settings",
-  tables: ["shared_settings"],
   statements: [
     `create table ${schema}.shared_settings (
       name text not null,

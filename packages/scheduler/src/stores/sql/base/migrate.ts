@@ -56,6 +56,17 @@ export function migrateSync(target: MigrationTarget, send: (text: string) => rea
   while (!next.done) next = script.next(send(next.value));
 }
 
+/**
+ * The statements of a `schema.sql`, without comments and final semicolons. Only the first line of a
+ * statement may start with `create` or `alter`.
+ */
+export const statementsOf = (file: string): readonly string[] =>
+  file
+    .replace(/^\s*--.*\r?\n/gm, "")
+    .trim()
+    .split(/;\s*(?:\n(?=create |alter )|$)/)
+    .slice(0, -1);
+
 /** The indexes that exist after these migrations. */
 export function indexesOf(migrations: readonly Migration[]): readonly Index[] {
   const indexes = new Map<string, Index>();

@@ -1,4 +1,4 @@
-import type { Migration } from "../../sql/base/migrate.ts";
+import type { Migration } from "./upgrade.ts";
 
 /** Jobs, schedules, the ledger of runs, and the evidence of decisions. */
 export const createTables: Migration = {

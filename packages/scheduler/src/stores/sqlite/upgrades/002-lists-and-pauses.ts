@@ -1,4 +1,4 @@
-import type { Migration } from "../../sql/base/migrate.ts";
+import type { Migration } from "./upgrade.ts";
 
 /** The global pause, and indexes for listing new Jobs, failed Jobs and skipped runs. */
 export const listsAndPauses: Migration = {

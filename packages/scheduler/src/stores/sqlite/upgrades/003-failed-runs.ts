@@ -1,4 +1,4 @@
-import type { Migration } from "../../sql/base/migrate.ts";
+import type { Migration } from "./upgrade.ts";
 
 /** Records a failure in the ledger while its Job is still stored, and indexes such runs. */
 export const failedRuns: Migration = {

@@ -1,5 +1,5 @@
-import type { Migration } from "../../sql/base/migrate.ts";
 import { CREATE_JOB_VIEW } from "./004-job-view.ts";
+import type { Migration } from "./upgrade.ts";
 
 /**
  * Gives leases, remote assignments and reservations columns of their own, and indexes waiting Jobs

@@ -1,4 +1,4 @@
-import type { Migration } from "../../sql/base/migrate.ts";
+import type { Migration } from "./upgrade.ts";
 
 /** Adds the keys, indexes and tables of flow control. A Job that uses none is in no new index. */
 export const flowControl: Migration = {

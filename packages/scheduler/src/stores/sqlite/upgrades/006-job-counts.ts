@@ -1,4 +1,4 @@
-import type { Migration } from "../../sql/base/migrate.ts";
+import type { Migration } from "./upgrade.ts";
 
 /** Indexes Jobs for `counts()` and for the filters of `jobs()`. */
 export const jobCounts: Migration = {

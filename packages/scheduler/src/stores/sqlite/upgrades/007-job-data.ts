@@ -1,4 +1,4 @@
-import type { Migration } from "../../sql/base/migrate.ts";
+import type { Migration } from "./upgrade.ts";
 
 /** Adds results, steps, progress, logs and dependencies. */
 export const jobData: Migration = {

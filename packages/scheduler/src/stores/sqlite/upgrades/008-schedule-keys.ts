@@ -1,4 +1,4 @@
-import type { Migration } from "../../sql/base/migrate.ts";
+import type { Migration } from "./upgrade.ts";
 
 /** Adds the keys and owners of schedules. */
 export const scheduleKeys: Migration = {

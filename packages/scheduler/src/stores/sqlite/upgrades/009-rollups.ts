@@ -1,4 +1,4 @@
-import type { Migration } from "../../sql/base/migrate.ts";
+import type { Migration } from "./upgrade.ts";
 
 /** Adds the roll-ups behind the dashboard's charts. */
 export const rollups: Migration = {

@@ -1,4 +1,4 @@
-import type { Migration } from "../../sql/base/migrate.ts";
+import type { Migration } from "./upgrade.ts";
 
 /** Indexes the deadlines of unfinished Jobs apart from the expiries of finished ones. */
 export const deadlines: Migration = {

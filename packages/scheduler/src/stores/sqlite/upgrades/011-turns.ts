@@ -1,5 +1,5 @@
-import type { Migration } from "../../sql/base/migrate.ts";
 import { CREATE_JOB_VIEW } from "./004-job-view.ts";
+import type { Migration } from "./upgrade.ts";
 
 /**
  * Trigger SQL that makes the group of the row `of` ready in the round-robin, unless it is already.

@@ -1,4 +1,4 @@
-import type { Migration } from "../../sql/base/migrate.ts";
+import type { Migration } from "./upgrade.ts";
 
 /** The name of the queue of the row `of`, whose `work` is a handler or a queue. */
 const queueOf = (of: string): string =>

@@ -1,4 +1,4 @@
-import type { Migration } from "../../sql/base/migrate.ts";
+import type { Migration } from "./upgrade.ts";
 
 /** Pending and running Jobs are counted together, so that a claim need not update the counts. */
 const isUnfinished = (of: string): string => `(${of}.status in ('pending', 'running'))`;
@@ -44,7 +44,7 @@ const countWhere = (condition: string): string => `insert into mesh_job_counts
     group by namespace, work`;
 
 /** The triggers that keep `mesh_job_counts` up to date, by name. */
-export const COUNT_TRIGGERS: Readonly<Record<string, string>> = {
+const COUNT_TRIGGERS: Readonly<Record<string, string>> = {
   mesh_count_insert: `after insert on mesh_jobs begin ${ADD_NEW} end`,
   mesh_count_delete: `after delete on mesh_jobs begin ${SUBTRACT_OLD} end`,
   mesh_count_status: `after update of status on mesh_jobs
@@ -63,7 +63,7 @@ export const COUNT_TRIGGERS: Readonly<Record<string, string>> = {
 };
 
 /** Creates and fills `mesh_job_counts`, and adds its triggers. The statements can be repeated. */
-export const START_COUNTING: readonly string[] = [
+const START_COUNTING: readonly string[] = [
   ...Object.keys(COUNT_TRIGGERS).map((name) => `drop trigger if exists ${name}`),
   "drop table if exists mesh_job_counts",
   `create table mesh_job_counts (

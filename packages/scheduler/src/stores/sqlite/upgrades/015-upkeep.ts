@@ -66,7 +66,7 @@ const WAKE_BEHIND_KEY = `${WAKE_ALL}
 /**
  * The triggers that wake groups. They replace those of the same names, and also reset `only_for`.
  */
-const WAKE_TRIGGERS: Readonly<Record<string, string>> = {
+export const WAKE_TRIGGERS: Readonly<Record<string, string>> = {
   insert: `after insert on mesh_jobs
     when new.group_key <> '' and new.lane = 'sorted'
     begin ${wake("new")} end`,

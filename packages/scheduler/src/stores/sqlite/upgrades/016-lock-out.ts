@@ -1,7 +1,4 @@
-import type { Migration } from "../../sql/base/migrate.ts";
-
-/** Drops the trigger that only release 2726143 (preview 4) needed. */
-export const DROP_KEEP_CHILD = "drop trigger if exists mesh_keep_child";
+import type { Migration } from "./upgrade.ts";
 
 /**
  * Keeps every release up to 0.5.0 from starting, because it records a step. That step is 14, since
@@ -9,7 +6,8 @@ export const DROP_KEEP_CHILD = "drop trigger if exists mesh_keep_child";
  */
 export const lockOut: Migration = {
   statements: [
-    DROP_KEEP_CHILD,
+    // Only release 2726143 (preview 4) needed this trigger.
+    "drop trigger if exists mesh_keep_child",
     // Shows that this migration was applied when `mesh_steps` is empty. The table has one row.
     "create index mesh_has_lock_out on mesh_pauses (id)",
   ],

@@ -1,4 +1,4 @@
-import type { Migration } from "../../sql/base/migrate.ts";
+import type { Migration } from "./upgrade.ts";
 
 /**
  * Lets the runs of a schedule take turns: `mesh_jobs_blocked_runs` has those that wait, in their

@@ -1,4 +1,4 @@
-import type { Migration } from "../../sql/base/migrate.ts";
+import type { Migration } from "./upgrade.ts";
 
 /**
  * Moves each Job without a group to the back of its ordered queue, if it waits for a descendant

@@ -1,5 +1,5 @@
-import type { Migration } from "../../sql/base/migrate.ts";
 import { JOB_VIEW } from "./011-turns.ts";
+import type { Migration } from "./upgrade.ts";
 
 const field = (name: string): string => `json_extract(value, '$.${name}')`;
 

@@ -1,4 +1,4 @@
-import type { Migration } from "../../sql/base/migrate.ts";
+import type { Migration } from "./upgrade.ts";
 
 /** Trigger SQL that makes the group of the row `of` ready, if it has a waiting Job. */
 const wake = (of: string): string => `insert into mesh_turns (work, group_key, ready_at, only_for)

@@ -1,4 +1,4 @@
-import type { Migration } from "../../sql/base/migrate.ts";
+import type { Migration } from "./upgrade.ts";
 
 /** Adds the settings that processes share, and what each worker declares. */
 export const declarations: Migration = {

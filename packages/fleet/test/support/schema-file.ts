@@ -1,4 +1,4 @@
-// Writes the `schema.sql` files of the scheduler and the fleet from a migrated database's catalog.
+// Writes the fleet's `schema.sql` files from a migrated database's catalog.
 import { expect } from "vitest";
 
 /** Runs one statement and returns its rows. */

@@ -1,0 +1,32 @@
+import { WAKE_TRIGGERS } from "./015-upkeep.ts";
+import type { Migration } from "./upgrade.ts";
+
+const COLUMNS = "work, limits, defaults, queue, is_queue_only, override, patch";
+
+/**
+ * Drops `mesh_handlers.last_group` by rebuilding the table. `drop column` would check every view
+ * and trigger of the application, and fail on one that needs the application's own functions.
+ */
+export const unusedColumn: Migration = {
+  statements: [
+    `create table mesh_handlers_copy as select ${COLUMNS} from mesh_handlers`,
+    "drop table mesh_handlers",
+    `create table mesh_handlers (
+      work text primary key,
+      limits text,
+      defaults text,
+      queue text,
+      is_queue_only int not null default 0,
+      override text,
+      patch text)`,
+    `insert into mesh_handlers select ${COLUMNS} from mesh_handlers_copy`,
+    "drop table mesh_handlers_copy",
+    "create index mesh_handlers_of_queue on mesh_handlers (queue, work) where queue is not null",
+    ...["new_limits", "new_queue", "first_queue"].map(
+      (name) => `create trigger mesh_wake_on_${name} ${WAKE_TRIGGERS[name]}`,
+    ),
+    // The new marker shows that this migration was applied when `mesh_steps` is empty.
+    "drop index if exists mesh_has_lock_out",
+    "create index mesh_has_step_20 on mesh_pauses (id)",
+  ],
+};
