@@ -64,7 +64,7 @@ export async function updateNode(
   const own = [NODE[0] as (typeof NODE)[number], ...columns];
   const changes = columns.map(([field, column]) => `${column} = i."${field}"`);
   const text = `update ${database.table("nodes")} as n set ${changes.join(", ")}
-    from ${database.rows(own)} i where n.name = i."name"`;
+    ${database.updateFrom(own)} where n.name = i."name"`;
   await database.exec(text, [{ columns: own, items: [{ name, ...changed }] }]);
 }
 

@@ -37,7 +37,7 @@ export async function noteProblems(fleet: Fleet): Promise<boolean> {
   });
   const keys = [...problems.keys()].sort();
   const refresh = `update ${table} as p set seen_at = i."seenAt"
-    from ${database.rows(OPEN_PROBLEM)} i where p.key = i."key"`;
+    ${database.updateFrom(OPEN_PROBLEM)} where p.key = i."key"`;
   if (keys.length > 0) await database.exec(refresh, [rowsOf(keys)]);
   const recoveryKeys = [...problems.values()].flatMap(({ recoveryKey }) => recoveryKey ?? []);
   const keep = `${insertRows(database, table, OPEN_PROBLEM)}

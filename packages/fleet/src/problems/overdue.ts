@@ -62,8 +62,7 @@ async function note({ database }: Fleet, items: readonly Row[]): Promise<void> {
       `${insertRows(database, alerts, ALERT)} on conflict do nothing returning schedule_uid`,
       [{ columns: ALERT, items }],
     );
-    // SQLite runs the statement per item, and returns the items with their field names.
-    const uids = new Set(added.map((row) => row.schedule_uid ?? row.scheduleUid));
+    const uids = new Set(added.map((row) => row.schedule_uid));
     const fresh = items.filter(({ scheduleUid }) => uids.has(scheduleUid));
     if (fresh.length === 0) return;
     await exec(insertRows(database, happenings, columns), [{ columns, items: fresh }]);

@@ -14,6 +14,8 @@ export interface Connection<Table extends string = string> {
    * column. Alias it `i`, and read fields as `i."field"`. SQLite runs the statement once per item.
    */
   readonly rows: (columns: Columns) => string;
+  /** The `from` clause by which an update reads that batch as `i`. */
+  readonly updateFrom: (columns: Columns) => string;
   /** Runs and commits one statement. */
   readonly exec: Exec;
   /** Runs `body` in a transaction, and again after a conflict. */
@@ -37,11 +39,12 @@ export interface MigrationContext {
 }
 
 export function connectionOf(database: Database): Connection {
-  const { isPostgres, table, rows, exec, transact, notify } = database;
+  const { isPostgres, table, rows, updateFrom, exec, transact, notify } = database;
   return {
     isPostgres,
     table,
     rows,
+    updateFrom,
     exec,
     transact,
     notify,

@@ -85,6 +85,11 @@ export interface Dialect {
   readonly isPostgres: boolean;
   /** Returns SQL for a `from` clause that yields the batch of rows passed as `$1`. */
   readonly rows: (columns: Columns) => string;
+  /**
+   * The `from` clause by which an update reads the batch as `i`. It is empty where a statement runs
+   * once for each row, whose fields are then its parameters.
+   */
+  readonly updateFrom: (columns: Columns) => string;
   /** The clauses that lock a query's rows: one skips locked rows, the other waits for them. */
   readonly skipLocked: string;
   readonly locked: string;

@@ -33,7 +33,7 @@ export const HANDLER: Columns = [
 
 /** The statements for flow control and enqueueing, named after the methods that run them. */
 export function flowStatements(dialect: SqlDialect) {
-  const { table, rows, seq, locked } = dialect;
+  const { table, rows, seq, locked, updateFrom, returningChanged, orFail } = dialect;
   const jobs = table("jobs");
   const job = nameWithin(jobs);
   const sameKeyAhead = sameKeyAheadOf(dialect);
@@ -71,10 +71,10 @@ export function flowStatements(dialect: SqlDialect) {
      * handler is still running. Both Jobs get the unique key as their `debounce_key`, because
      * claims never run two Jobs with the same `debounce_key` at once.
      */
-    queueBehindStopping: `update ${jobs} as c
+    queueBehindStopping: `update${orFail} ${jobs} as c
       set debounce_key = c.unique_key,
         lane = case when c.due_at = c.created_at then 'sorted' else 'delayed' end
-      from ${rows(JOB_KEY)} i
+      ${updateFrom(JOB_KEY)}
       where c.namespace = i."namespace" and c.id = i."id"
         and (select true from ${jobs} o
           where o.work = c.work and o.debounce_key = c.unique_key and o.id <> c.id
@@ -100,7 +100,7 @@ export function flowStatements(dialect: SqlDialect) {
       from ${rows(UNIQUE_KEY)} i
       join ${holdsKey}${locked && `${locked} of j`}`,
 
-    replace: `update ${jobs}
+    replace: `update${orFail} ${jobs}
       set version = i."version",
         spec = i."spec",
         run = i."facts",
@@ -112,11 +112,11 @@ export function flowStatements(dialect: SqlDialect) {
           else ${job}.lane end,
         group_key = i."groupKey",
         priority = i."priority"
-      from ${rows(JOB_INSERT)} i
+      ${updateFrom(JOB_INSERT)}
       where ${job}.namespace = i."namespace" and ${job}.id = i."id"
         and ${job}.version = i."version" - 1
         and coalesce(${job}.worker, '') = coalesce(i."worker", '')
-      returning ${job}.namespace, ${job}.id`,
+      ${returningChanged(`${job}.namespace, ${job}.id`)}`,
 
     /**
      * Frees the unique key of each debounced Job in $1 that could start at the time $2: it is due,

@@ -38,7 +38,7 @@ export const HAS_ENDED = "is_awaited and status in ('succeeded', 'cancelled')";
 
 /** The statements on `job_data` and `dependencies`; `i` is the batch of rows in $1. */
 export function jobDataStatements(dialect: SqlDialect) {
-  const { table, rows, seq, isUnlocked, indexedBy, forEachRow } = dialect;
+  const { table, rows, seq, isUnlocked, indexedBy, forEachRow, updateFrom } = dialect;
   const { asId, among, jsonValues } = dialect;
   const [jobs, data, edges] = [table("jobs"), table("job_data"), table("dependencies")];
   return {
@@ -128,7 +128,7 @@ export function jobDataStatements(dialect: SqlDialect) {
 
     /** Records the status of each Job in $1 on the unresolved dependency edges that wait for it. */
     setState: `update ${edges} as e set state = i."status"
-      from ${rows(JOB_STATUS)} i
+      ${updateFrom(JOB_STATUS)}
       where e.namespace = i."namespace" and e.after_id = i."id"
         and e.state in ('new', 'watched')`,
 

@@ -34,7 +34,7 @@ const NEXT_SKIPPED = "(select min(s.work) from skipped s where s.work > w.work)"
  * primary key, since many Jobs can share a creation time.
  */
 export function jobStatements(dialect: SqlDialect) {
-  const { table, rows, skipLocked, rowLock } = dialect;
+  const { table, rows, skipLocked, rowLock, updateFrom, returningChanged, orFail } = dialect;
   const jobs = table("jobs");
   // SQLite does not accept an alias in `returning`.
   const job = nameWithin(jobs);
@@ -46,7 +46,7 @@ export function jobStatements(dialect: SqlDialect) {
     ? `, ${job}.notifies_end and ${job}.status not in ('pending', 'running') as notifies_end`
     : "";
   const { seq, batch, order, hasKeyIndex } = dialect.insertion;
-  const insertIf = (condition: string): string => `insert into ${jobs} (
+  const insertIf = (condition: string): string => `insert${orFail} into ${jobs} (
       namespace, id, version, work, status, spec, run, history, schedule_uid,
       created_at, due_at, wake_at, worker, claimed_at, ended_at, lease_expires_at, remote_state,
       lane, group_key, priority, unique_key, debounce_key, parent_id, parent_call, run_id${seq})
@@ -62,26 +62,26 @@ export function jobStatements(dialect: SqlDialect) {
       and ${condition}
     ${order}
     on conflict do nothing
-    returning namespace, id`;
+    ${returningChanged("namespace, id")}`;
   // Lease renewal skips locked rows. A handler's open transaction may have completed its Job and be
   // waiting for another handler's transaction, so the lock can last long.
   const skipsLocked = rowLock("for no key update skip locked");
   const isUnlocked = `(select true from ${jobs} l
     where l.namespace = i."namespace" and l.id = i."id" ${skipsLocked})`;
-  const lease = (condition: string): string => `update ${jobs}
+  const lease = (condition: string): string => `update${orFail} ${jobs}
       set lease_expires_at = $2,
         due_at = null,
         reserved_until = null,
         status = i."status",
         worker = i."worker",
         claimed_at = i."claimedAt"
-      from ${rows(JOB_UPDATE)} i
+      ${updateFrom(JOB_UPDATE)}
       where ${job}.namespace = i."namespace" and ${job}.id = i."id"
         and ${job}.created_at + 0 = i."createdAt" and ${job}.version = i."version"
         and coalesce(${job}.lease_expires_at, ${job}.reserved_until) is not null
         and coalesce(${job}.worker = i."worker", true)
         and ${condition}
-      returning ${job}.namespace, ${job}.id`;
+      ${returningChanged(`${job}.namespace, ${job}.id`)}`;
   /**
    * Lists the handlers that have queued Jobs, with their earliest due time, except the handlers in
    * the JSON array $1. It seeks from one handler to the next, so it never reads a backlog. It does
@@ -120,7 +120,7 @@ export function jobStatements(dialect: SqlDialect) {
      * handler still runs gets a `debounce_key`, so that the next Job with its key waits for that
      * handler.
      */
-    update: `update ${jobs}
+    update: `update${orFail} ${jobs}
       set version = i."version",
         status = i."status",
         due_at = i."dueAt",
@@ -138,11 +138,11 @@ export function jobStatements(dialect: SqlDialect) {
         debounce_key = coalesce(debounce_key, case
           when i."leaseExpiresAt" is not null and i."status" in ('cancelled', 'failed')
           then unique_key end)
-      from ${rows(JOB_WRITE)} i
+      ${updateFrom(JOB_WRITE)}
       where ${job}.namespace = i."namespace" and ${job}.id = i."id"
         and ${job}.created_at + 0 = i."createdAt" and ${job}.version = i."version" - 1
         and coalesce(${job}.worker = i."holder", true)
-      returning ${job}.namespace, ${job}.id, ${job}.is_awaited${notifiesEnd}`,
+      ${returningChanged(`${job}.namespace, ${job}.id, ${job}.is_awaited${notifiesEnd}`)}`,
 
     /** Locks the Jobs that `remove` would delete. */
     lockUnchanged: `select j.namespace, j.id
@@ -154,7 +154,7 @@ export function jobStatements(dialect: SqlDialect) {
     remove: `delete from ${jobs}
       where (namespace, id, version, created_at + 0) in (
         select i."namespace", i."id", i."version", i."createdAt" from ${rows(JOB_UPDATE)} i)
-      returning ${job}.namespace, ${job}.id, ${job}.is_awaited`,
+      ${returningChanged(`${job}.namespace, ${job}.id, ${job}.is_awaited`)}`,
 
     /**
      * Extends the leases of the Jobs in $1 until $2, and skips locked rows. It also turns the
@@ -189,7 +189,7 @@ export function jobStatements(dialect: SqlDialect) {
 
     recordFinalResults: `update ${table("ledger")} as l
       set final_status = i."finalStatus", final_exit_code = i."finalExitCode"
-      from ${rows([...RUN_KEY, ...RUN_RESULT])} i
+      ${updateFrom([...RUN_KEY, ...RUN_RESULT])}
       where l.schedule_uid = i."scheduleUid" and l.last_at = i."lastAt" and l.origin = i."origin"`,
 
     /**
@@ -221,6 +221,6 @@ export function jobStatements(dialect: SqlDialect) {
         select uid from ${table("schedules")}
         where waits_for_run and uid in (select i."uid" from ${rows(SCHEDULE_KEY)} i)
         ${rowLock("for no key update skip locked")})
-      returning uid`,
+      ${returningChanged("uid")}`,
   };
 }

@@ -126,7 +126,8 @@ const rowKeyOf = (row: Row): string => `${keyText(row as never)}\n${row.kind}\n$
  * `i` is the batch of entries in $1. In a statement without it, $1 to $4 are the namespace, id,
  * creation time and version of the Job.
  */
-function writeStatements({ table, rows, rowLock, isRowLocked = "false" }: SqlDialect) {
+function writeStatements(dialect: SqlDialect) {
+  const { table, rows, rowLock, returningChanged, isRowLocked = "false" } = dialect;
   const [jobs, data] = [table("jobs"), table("job_data")];
   /** Builds the upsert of the entries whose Job `c` meets `guard`. */
   const upsert = (guard: string): string => `insert into ${data} (
@@ -137,7 +138,7 @@ function writeStatements({ table, rows, rowLock, isRowLocked = "false" }: SqlDia
     where c.created_at + 0 = i."createdAt" and ${guard}
     on conflict (namespace, id, created_at, kind, name)
     do update set value = excluded.value, at = excluded.at
-    returning namespace, id, kind, name`;
+    ${returningChanged("namespace, id, kind, name")}`;
   const takesReport = `(c.version = i."version"
     or c.version = i."version" + 1 and c.status = 'succeeded')`;
   const isUnchanged = "namespace = $1 and id = $2 and created_at + 0 = $3 and version = $4";

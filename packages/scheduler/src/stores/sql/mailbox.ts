@@ -77,7 +77,8 @@ export function sqlMailbox(database: SqlDatabase, wakes: SqlWakes): Mailbox {
  * The statements for the messages that are sent to Jobs. $1 and $2 are the namespace and id of a
  * Job, unless $1 is the batch of rows `i`.
  */
-function mailboxStatements({ table, rows, forEachRow, seq, rowLock, isUnlocked }: SqlDialect) {
+function mailboxStatements(dialect: SqlDialect) {
+  const { table, rows, forEachRow, seq, rowLock, isUnlocked, returningChanged, orFail } = dialect;
   const [jobs, data] = [table("jobs"), table("job_data")];
   const messages = `${data} m where m.namespace = j.namespace and m.id = j.id
     and m.created_at = j.created_at and m.kind = 'message'`;
@@ -137,13 +138,13 @@ function mailboxStatements({ table, rows, forEachRow, seq, rowLock, isUnlocked }
     )} found
       ${INDEX_ORDER}`,
 
-    watchEnds: `update ${jobs} set has_waits = true
+    watchEnds: `update${orFail} ${jobs} set has_waits = true
       where (namespace, id) in (
         select j.namespace, j.id from ${rows(JOB_KEY)} i
         join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"
         where j.status || '' in ('pending', 'running')
         ${rowLock("for no key update of j skip locked")})
-      returning namespace, id`,
+      ${returningChanged("namespace, id")}`,
 
     /**
      * Inserts an empty `outcome` entry named $4 at the time $5, as a flag on the Job created at $3.

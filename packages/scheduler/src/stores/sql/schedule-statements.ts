@@ -127,7 +127,7 @@ function readStatements(dialect: SqlDialect) {
   };
 }
 
-function writeStatements({ table, rows, withRelease }: SqlDialect) {
+function writeStatements({ table, rows, updateFrom, returningChanged, withRelease }: SqlDialect) {
   const schedules = table("schedules");
   return {
     /**
@@ -141,7 +141,7 @@ function writeStatements({ table, rows, withRelease }: SqlDialect) {
         i."declaredName", i."key", i."owner"
       from ${rows(SCHEDULE)} i where true
       on conflict do nothing
-      returning uid`,
+      ${returningChanged("uid")}`,
 
     updateEditedSchedules: `update ${schedules} as s
       set state = i."state",
@@ -156,7 +156,7 @@ function writeStatements({ table, rows, withRelease }: SqlDialect) {
         declared_name = i."declaredName",
         key = i."key",
         owner = i."owner"
-      from ${rows([...SCHEDULE_KEY, ...SCHEDULE_EDITED])} i${withRelease}
+      ${updateFrom([...SCHEDULE_KEY, ...SCHEDULE_EDITED])}${withRelease}
       where s.uid = i."uid"`,
 
     /** Stores what a decision has changed. It omits the template, which may be large. */
@@ -168,7 +168,7 @@ function writeStatements({ table, rows, withRelease }: SqlDialect) {
         runs = i."runs",
         blocked_by = i."blockedBy",
         problem = i."problem"
-      from ${rows([...SCHEDULE_KEY, ...SCHEDULE_DECIDED])} i${withRelease}
+      ${updateFrom([...SCHEDULE_KEY, ...SCHEDULE_DECIDED])}${withRelease}
       where s.uid = i."uid"`,
 
     deleteSchedules: `delete from ${schedules}

@@ -175,7 +175,7 @@ export const CLAIM = {
   removeTurn: `delete from mesh_turns where work = i."queue" and group_key = i."groupKey"`,
 
   /** Moves the Jobs of an ordered queue to the lanes that have an index in enqueue order. */
-  leaveFifo: `update mesh_jobs
+  leaveFifo: `update or fail mesh_jobs
     set lane = case when due_at <= i."now" then 'sorted' else 'delayed' end
     where rowid in (select rowid ${inLane("fifo")} limit i."limit")`,
 

@@ -119,7 +119,7 @@ function connectionOver(
     return isOpen && isSameInode(current, log) && isSameInode(at("-shm"), index);
   };
   const all: Connection["all"] = (text, values) => {
-    const send = statements.get(text) ?? prepare(database, text, values);
+    const send = statements.get(text) ?? prepare(database, text);
     statements.set(text, send);
     return send(values);
   };

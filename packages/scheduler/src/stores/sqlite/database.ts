@@ -83,7 +83,7 @@ export function sqliteDatabase(
   const sendWithin: FileDatabase["sendWithin"] = (transaction, text, values) => {
     const own = checked(unbound(transaction));
     checkStillOpen(transaction, text);
-    const send = prepare(own, text, values);
+    const send = prepare(own, text);
     const isBatch = isRows(values[0]) && values[0].items.length > 1;
     try {
       const rows = explainingBusy(() =>

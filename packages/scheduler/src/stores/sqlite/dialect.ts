@@ -1,6 +1,8 @@
 import { isSearch } from "../listing.ts";
 import type { CensusSql, Listing, SqlDialect } from "../sql/base/dialect.ts";
-import { ONE_ROW } from "./statement.ts";
+
+/** Stands for a batch in a `from` clause. `prepare` binds each row's fields as parameters. */
+const ONE_ROW = "(select 1)";
 
 const BY_STATUS = "mesh_jobs indexed by mesh_jobs_by_status";
 
@@ -93,6 +95,12 @@ export const SQLITE_DIALECT: SqlDialect = {
   isPostgres: false,
   isShared: false,
   rows: () => ONE_ROW,
+  updateFrom: () => "",
+  returningChanged: () => "",
+  // For a table with triggers, SQLite would copy each changed page in case it must undo the
+  // statement. That is needless: the write of one Job fails before it changes a page, and a failed
+  // batch is rolled back with its transaction or savepoint.
+  orFail: " or fail",
   seq: "rowid",
   address: "rowid",
   bytewise: "",

@@ -21,98 +21,45 @@ export interface Send {
 }
 
 /**
- * A placeholder for a batch in a `from` clause. `prepare` binds each row's fields as parameters.
- */
-export const ONE_ROW = "(select 1)";
-
-/**
  * A parameter whose value the unary plus hides from the query planner. Otherwise SQLite recompiles
  * the statement for each new value that could change its plan, such as a limit, which can cost ten
  * times as much as running it.
  */
 const PARAMETER = "+?";
 
-/** Matches the `returning` clause of a batch write. It is dropped, as it only repeats the input. */
-const RETURNING = /\breturning [\w., ]+$/;
-const UPDATE_FROM = /^(update .*) from \(select 1\) i\s+where /s;
 /**
- * Matches an insert or update of `mesh_jobs`. For a batch, `prepare` adds `or fail` to it.
- * Otherwise, for a table with triggers, SQLite copies each changed page in case it must undo the
- * statement. `or fail` is safe here: the write of one Job fails before it changes a page, and a
- * failed batch is rolled back with its transaction or savepoint.
+ * Prepares a statement of the SQL that is shared with PostgreSQL, by turning each `$1` and
+ * `i."field"` into a parameter. For a batch it runs once per row, which without a network is faster
+ * than unpacking the rows in SQL. A batch write without a `returning` clause returns the input rows
+ * that changed something.
  */
-const JOB_WRITE = /^(update|insert)(?= (into )?mesh_jobs\b)/;
-/** An insert that cannot skip a row and returns nothing. */
-const PLAIN_INSERT =
-  /^(insert (?:or fail )?into .*)\s+select (.*) from \(select 1\) i where true$/s;
-/**
- * How many rows a `PLAIN_INSERT` stores per driver call, because a call costs more than its rows.
- */
-const ROWS_PER_INSERT = 16;
-
-/**
- * Prepares a statement of the SQL that is shared with PostgreSQL. For a batch it runs once per row,
- * which without a network is faster than unpacking the rows in SQL. A batch write returns the input
- * rows that changed something, in place of its `returning` clause.
- */
-export function prepare(database: SqliteDatabase, text: string, given: readonly unknown[]): Send {
-  const ofRows = isRows(given[0]);
+export function prepare(database: SqliteDatabase, text: string): Send {
   /**
    * Where each parameter's value comes from: a field of the batch's row, or an index in `values`.
    */
   const sources: (string | number)[] = [];
-  const own = ofRows
-    ? text.replace(RETURNING, "").replace(UPDATE_FROM, "$1 where ").replace(JOB_WRITE, "$1 or fail")
-    : text;
   const statement = portableStatement(
     database,
-    own.replace(/\bi\."(\w+)"|\$(\d+)/g, (_, field: string | undefined, position: string) => {
+    text.replace(/\bi\."(\w+)"|\$(\d+)/g, (_, field: string | undefined, position: string) => {
       sources.push(field ?? Number(position) - 1);
       return PARAMETER;
     }),
   );
-  const isQuery = /^(select|with|pragma)\b|\breturning\b/.test(own);
-  const valuesOf = (values: readonly unknown[], item: Row = {}) =>
-    sources.map((source) =>
-      asValue(database, typeof source === "number" ? values[source] : item[source]),
+  const isQuery = /^(select|with|pragma)\b|\breturning\b/.test(text);
+  const sendOne = (values: readonly unknown[], item?: Row): readonly Row[] => {
+    const bound = sources.map((source) =>
+      asValue(database, typeof source === "number" ? values[source] : item?.[source]),
     );
-  const [, into, one] = PLAIN_INSERT.exec(own) ?? [];
-  const isPlain = into !== undefined && sources.every((source) => typeof source === "string");
-  const row = `(${one?.replace(/i\."\w+"/g, "?")})`;
-  const rowsAtOnce = Array<string>(ROWS_PER_INSERT).fill(row).join(", ");
-  const together = isPlain ? plainStatement(database, `${into} values ${rowsAtOnce}`) : undefined;
-  const sendOne = (values: readonly unknown[], item: Row): readonly Row[] => {
-    if (isQuery) return statement.all(...valuesOf(values, item)) as Row[];
-    const { changes } = statement.run(...valuesOf(values, item)) as { changes: number };
-    return changes > 0 ? [item] : [];
+    if (isQuery) return statement.all(...bound) as Row[];
+    const { changes } = statement.run(...bound) as { changes: number };
+    return item !== undefined && changes > 0 ? [item] : [];
   };
   const send = (values: readonly unknown[]): readonly Row[] => {
     const [rows] = values;
-    if (isRows(rows)) {
-      const items = rows.items as readonly Row[];
-      let sent = 0;
-      for (
-        ;
-        together !== undefined && sent + ROWS_PER_INSERT <= items.length;
-        sent += ROWS_PER_INSERT
-      ) {
-        const some = items.slice(sent, sent + ROWS_PER_INSERT);
-        together.run(...some.flatMap((item) => valuesOf(values, item)));
-      }
-      return [
-        ...items.slice(0, sent),
-        ...items.slice(sent).flatMap((item) => sendOne(values, item)),
-      ];
-    }
-    if (isQuery) return statement.all(...valuesOf(values)) as Row[];
-    statement.run(...valuesOf(values));
-    return [];
+    if (!isRows(rows)) return sendOne(values);
+    return (rows.items as readonly Row[]).flatMap((item) => sendOne(values, item));
   };
-  const finalize = (): void => {
-    statement.finalize?.();
-    together?.finalize?.();
-  };
-  return Object.assign(send, { finalize });
+  return Object.assign(send, { finalize: () => void statement.finalize?.() });
 }
 
 /** Prepares a statement, with a slower replacement for `octet_length` on SQLite before 3.43. */

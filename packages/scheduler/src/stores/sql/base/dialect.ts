@@ -63,6 +63,13 @@ export interface SqlDialect extends Dialect {
    * that of an older release. Empty if no older process can have the database open.
    */
   readonly withRelease: string;
+  /**
+   * The `returning` clause of a batch write whose caller needs to know only which rows it changed.
+   * It is empty where such a write returns those rows of its input anyway, which is faster.
+   */
+  returningChanged(columns: string): string;
+  /** Follows `insert` or `update` in a batch write of Jobs, to skip SQLite's statement journal. */
+  readonly orFail: string;
   /** Returns the given row-locking clause, or "" if the database has no row locks. */
   rowLock(clause: string): string;
   /**
