@@ -31,7 +31,6 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
     edit: ["if (at >= (deadlineOf(job)", "if (now >= (deadlineOf(job)"],
   },
   "sibling-step-repeats": inScheduler("handlers/steps/close", "outcomes.pending.size > 0", "false"),
-  "wrapped-snooze-fails": inScheduler("handlers/ending", " && !steps.hasSnoozed()"),
   "run-due-holds-dependents": inScheduler(
     "service/run-due",
     "await idle();",

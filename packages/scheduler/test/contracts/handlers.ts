@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as v from "valibot";
 import { describe, expect, expectTypeOf, it, onTestFinished } from "vitest";
@@ -204,15 +205,16 @@ export function handlerContract(name: string, make: Make): void {
       const codes: unknown[] = [];
       const note = (error: { code: string }) => void codes.push(error.code);
       const lab = await setUp({
-        async a({ step, complete, attempt }): Promise<unknown> {
+        async a({ step, complete, attempt, signal }): Promise<unknown> {
           if (attempt === 2) return opened.then(() => step("s", () => "second"));
-          await step("s", () => lab.takeLease("x")).catch(note);
+          void step("s", () => lab.takeLease("x")).catch(note);
+          await once(signal, "abort");
           await lab.transact("commit", (transaction) => complete({ transaction }).catch(note));
           return open();
         },
       });
       await lab.run({ id: "x" });
-      expect(codes).toEqual(["leaseLost", "leaseLost"]);
+      expect(codes).toEqual(["leaseLost"]);
       expect(await lab.client.job("x")).toMatchObject({ steps: [{ result: "second" }] });
     });
 
@@ -227,14 +229,12 @@ export function handlerContract(name: string, make: Make): void {
           if (attempt === 2) fail();
         },
       });
-      // The memory store has no transactions to roll back.
-      const attempts = name === "memory" ? 1 : 2;
       expect(await lab.run({ backoffLimit: 5 })).toMatchObject({
         status: "succeeded",
-        attempts,
-        result: attempts,
+        attempts: 2,
+        result: 2,
       });
-      expect(await lab.eventOf("job.succeeded")).toMatchObject({ attempt: attempts });
+      expect(await lab.eventOf("job.succeeded")).toMatchObject({ attempt: 2 });
     });
 
     it("repeats the enqueue of onFailed only if its transaction was rolled back", async () => {
@@ -252,8 +252,7 @@ export function handlerContract(name: string, make: Make): void {
         },
       });
       await lab.run({});
-      // The memory store has no transactions to roll back.
-      await eventually(() => isNew).toEqual([true, name !== "memory", false]);
+      await eventually(() => isNew).toEqual([true, true, false]);
     });
 
     it("starts a Job after all its dependencies, also those that are deleted at once", async () => {
@@ -337,8 +336,11 @@ export function handlerContract(name: string, make: Make): void {
           });
           await step("mail", () => calls.push(isFirst ? "mail after the end" : "mail"));
         };
-        const reserve = () => isFirst && (end === "throws" ? fail() : snooze({ seconds: 0 }));
-        await Promise.all([charge(), step("reserve", reserve).finally(ended.open)]);
+        const reserve = () => {
+          setTimeout(ended.open, 50);
+          return isFirst && (end === "throws" ? fail() : snooze({ seconds: 0 }));
+        };
+        await Promise.all([charge(), step("reserve", reserve)]);
       };
       const { run } = await setUp({ a: handler });
       expect(await run({ backoffLimit: 1 })).toMatchObject({ status: "succeeded" });
@@ -356,8 +358,11 @@ export function handlerContract(name: string, make: Make): void {
             await ended.opened.then(() => sleep(50));
             throw new PermanentError("the card is blocked");
           });
-          const reserve = () => (end === "throws" ? fail() : snooze({ seconds: 0 }));
-          await Promise.all([charge, step("reserve", reserve).finally(ended.open)]);
+          const reserve = () => {
+            ended.open();
+            return end === "throws" ? fail() : snooze({ seconds: 0 });
+          };
+          await Promise.all([charge, step("reserve", reserve)]);
         };
         const { run } = await setUp({ a: handler });
         const { status, message } = await run({ backoffLimit: 1 });

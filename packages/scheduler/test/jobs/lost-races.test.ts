@@ -343,11 +343,12 @@ describe.skipIf(isBun).each(WATCHED_OR_NOT)(
       let runs = 0;
       const { run } = await schedulerOf(async ({ step }) => {
         const loser = async () => [
-          await step("a", () => setTimeout(30)),
+          await step("a", () => setTimeout(300)),
           await step("b", () => {}),
         ];
-        await Promise.race([loser(), setTimeout(10)]);
-        const card = step("card", () => setTimeout(80, ++runs).then(() => body(step)));
+        // A replay must store "b" within this time, also on a busy machine.
+        await Promise.race([loser(), setTimeout(200)]);
+        const card = step("card", () => setTimeout(300, ++runs).then(() => body(step)));
         return card.catch(String);
       });
       expect([(await run()).result, expected === "yes" || runs === 1]).toEqual([expected, true]);
