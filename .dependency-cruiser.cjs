@@ -80,7 +80,7 @@ const layers = {
     "handlers/execution",
     "jobs",
     "runtime",
-    "stores/postgres stores/sqlite stores/memory",
+    "stores/postgres stores/sqlite",
     "stores/postgres/migrator",
     "stores/postgres/routines",
     "stores/postgres/schema stores/sqlite/schema",

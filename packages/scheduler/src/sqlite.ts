@@ -1,21 +1,11 @@
 import { type Instant, mapOf, quote } from "@mesh/input";
 import { typeError } from "./errors/errors.ts";
-import type { Statement } from "./stores/database.ts";
-import { worksOf } from "./stores/notifications.ts";
-import type { JobDriver } from "./stores/sql/base/dialect.ts";
-import { jobStatements } from "./stores/sql/job-statements.ts";
-import { insertRows } from "./stores/sql/jobs.ts";
-import { sqlStore } from "./stores/sql/store.ts";
-import { sqliteInsertNew } from "./stores/sqlite/batch-writes.ts";
-import { commitMarks } from "./stores/sqlite/commit-marks.ts";
 import { pathOf, sqliteDatabase } from "./stores/sqlite/database.ts";
 import { defaultDriver, type SqliteDriver } from "./stores/sqlite/driver.ts";
-import { sqliteExchange, sqliteGroupWaker } from "./stores/sqlite/exchange.ts";
-import { deleteIfExpired, sqliteExpiry } from "./stores/sqlite/expiry.ts";
 import { openFiles } from "./stores/sqlite/file.ts";
 import { takeLock, usedByThisProcess } from "./stores/sqlite/lock.ts";
 import type { SqliteDatabase } from "./stores/sqlite/statement.ts";
-import { checkInTransaction, endWrites, unbound } from "./stores/sqlite/transaction.ts";
+import { storeOn } from "./stores/sqlite/store.ts";
 import type { Store } from "./stores/store.ts";
 import { check, satisfying } from "./validation/input.ts";
 
@@ -50,31 +40,7 @@ export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
     lock: options.exclusive ? "exclusive" : "shared",
     mayMigrate: options.migrate ?? true,
   });
-  const { insert } = jobStatements(database);
-  const lastLimits = new Map<string, unknown>();
-  // A synchronous transaction is over before a second round could use a freed id.
-  const freeIdsWithin: JobDriver["freeIdsWithin"] = (transaction, keys, kept) => {
-    const send = (...statement: Statement) => database.sendWithin(transaction, ...statement);
-    deleteIfExpired(send, keys, kept, database.now());
-  };
-  return sqlStore(database, {
-    deleteExpired: sqliteExpiry(database),
-    exchange: sqliteExchange(database, lastLimits),
-    insertNew: sqliteInsertNew(database),
-    lastLimits,
-    transactions: { mode: "synchronous", bind: database.bindTransaction, ...commitMarks },
-    wakeGroups: sqliteGroupWaker(database),
-    checkOpen: async (transaction) => checkInTransaction(unbound(transaction)),
-    sendWithin: database.sendWithin,
-    freeIdsWithin,
-    async insertWithin(transaction, jobs, { kept } = {}) {
-      if (kept !== undefined) freeIdsWithin(transaction, jobs, kept);
-      const added = database.sendWithin(transaction, insert, [insertRows(jobs)]);
-      if (added.length === jobs.length) endWrites(transaction);
-      if (added.length > 0) database.notifyLater("jobs", worksOf(jobs));
-      return added;
-    },
-  });
+  return storeOn(database);
 }
 
 /**

@@ -27,8 +27,8 @@ import { nextStartAt, nextWorkAt } from "./service/next-due.ts";
 import { checkOptions, checkRunDue, type SchedulerOptions } from "./service/options.ts";
 import { type RunDueOptions, type RunDueResult, withNextDueAt } from "./service/run-due.ts";
 import { passOnce, virtualWorker } from "./service/run-once.ts";
-import { runtimeOf } from "./service/runtime.ts";
-import { createMemoryStore } from "./stores/memory/store.ts";
+import { boundToTransaction, runtimeOf, withTransactions } from "./service/runtime.ts";
+import { storeInMemory, withStoppedClock } from "./stores/sqlite/test-stores.ts";
 import type { Store } from "./stores/store.ts";
 import type { JobWithMail } from "./stores/waits.ts";
 import { durationMs } from "./validation/durations.ts";
@@ -37,8 +37,8 @@ import { clockStartOf, instantOf } from "./validation/instants.ts";
 import { presenceOf } from "./worker/presence.ts";
 import type { Worker } from "./worker/worker.ts";
 
-/** An in-memory store for tests. It ignores a caller's transaction. */
-export const memoryStore: (now: () => Instant) => Store = (now) => createMemoryStore(now);
+/** A SQLite store in memory, for tests. It ignores a caller's transaction. */
+export const memoryStore: (now: () => Instant) => Store = storeInMemory;
 
 /** Accepted with a warning, so that a test can spread the options of its service. */
 const SERVICE_OPTIONS = ["store", "authorize", "title", "redact", "leaseSeconds", "graceSeconds"];
@@ -98,7 +98,7 @@ export function createTestScheduler<W extends WorkByName>(
   }
   let now = clockStartOf(options.now);
   const events: SchedulerEvent[] = [];
-  const store = createMemoryStore(() => now, { standsStill: true });
+  const store = withStoppedClock(storeInMemory(() => now));
   const { now: _, ...rest } = options;
   checkOptions({ ...rest, store });
   const definitions = definitionsOf(store, options.work, options.middleware, options.queues);
@@ -127,7 +127,7 @@ export function createTestScheduler<W extends WorkByName>(
       definitions.declare(runtime.emit),
       presenceOf(runtime, { ...presence, works: works() }).beat(),
     ]);
-  let declared = declare();
+  let declared = store.open().then(declare);
   const ready = (): Promise<Runtime> => declared.then(() => runtime);
   const idleWorkers: Worker[] = [];
   /** A call during another one, as from a handler, gets a worker of its own instead of waiting. */
@@ -152,16 +152,19 @@ export function createTestScheduler<W extends WorkByName>(
   };
   const checkCaller = handlerWarning();
   const scheduler: TestScheduler<W> = {
-    ...acceptingDefinitions(definitions, {
-      ...scheduleCalls(ready, works),
-      ...manageCalls(ready),
-      ...syncCalls(ready),
-      ...flowCalls<W>(ready),
-      ...queueCalls(ready),
-      ...jobCalls<W>(ready, () => undefined),
-    }),
+    ...acceptingDefinitions(
+      definitions,
+      withTransactions(store, {
+        ...scheduleCalls(ready, works),
+        ...manageCalls(ready),
+        ...syncCalls(ready),
+        ...flowCalls<W>(ready),
+        ...queueCalls(ready),
+        ...jobCalls<W>(ready, () => undefined),
+      }),
+    ),
     send: (id: string, name: string, value: unknown, settings?: SendOptions) =>
-      sender(ready)([id, name, value], settings),
+      boundToTransaction(store, sender(ready))([id, name, value], settings),
     events,
     register(work, settings) {
       definitions.register(work, settings);
@@ -184,6 +187,7 @@ export function createTestScheduler<W extends WorkByName>(
       const { timeoutSeconds = DEFAULT_WAIT_SECONDS, signal } = settings ?? {};
       const load = async (): Promise<JobDetails> => {
         signal?.throwIfAborted();
+        await ready();
         const [record] = await store.loadJobs([key]);
         if (record === undefined) throw unknownJob(key);
         return jobDetails(record);

@@ -9,7 +9,6 @@ import { useVirtualTime } from "./support/virtual-time.ts";
 useVirtualTime();
 
 for (const contract of [computedTimesContract, nextDueContract]) {
-  contract("memory", memoryStore);
   contract("SQLite", (now) => sqliteStore(":memory:", { now }));
 }
 

@@ -16,29 +16,22 @@ import { overviewVolumeContract } from "./contracts/overview.ts";
 import { DAY, retentionWorld } from "./contracts/retention.ts";
 import { manyHandlersContract } from "./contracts/virtual-clock.ts";
 import { intercept } from "./support/intercept.ts";
-import { memoryStore, sqliteStore } from "./support/internal-stores.ts";
-import { memory, sqlite } from "./support/stores.ts";
+import { sqliteStore } from "./support/internal-stores.ts";
+import { sqlite } from "./support/stores.ts";
 import { useVirtualTime } from "./support/virtual-time.ts";
 
 useVirtualTime();
 
-for (const [name, make] of Object.entries({ memory, SQLite: sqlite })) {
-  enqueueManyVolumeContract(name, make);
-  handlerVolumeContract(name, make);
-  manageVolumeContract(name, make);
-}
-
 const sqliteAt: StoreAt = (now) => sqliteStore(":memory:", { now });
 
-for (const [name, storeAt] of Object.entries({ memory: memoryStore, SQLite: sqliteAt })) {
-  overviewVolumeContract(name, storeAt);
-  jobListVolumeContract(name, storeAt);
-  manyFailuresContract(name, storeAt);
-  manyHandlersContract(name, storeAt);
-  flowLaws(name, storeAt, 60);
-}
-
-exchangeLaws("memory", memoryStore, 60);
+enqueueManyVolumeContract("SQLite", sqlite);
+handlerVolumeContract("SQLite", sqlite);
+manageVolumeContract("SQLite", sqlite);
+overviewVolumeContract("SQLite", sqliteAt);
+jobListVolumeContract("SQLite", sqliteAt);
+manyFailuresContract("SQLite", sqliteAt);
+manyHandlersContract("SQLite", sqliteAt);
+flowLaws("SQLite", sqliteAt, 60);
 exchangeLaws("SQLite", sqliteAt, 100);
 
 it("10 000 unchanged schedules write nothing", () => expectUnchangedSyncToWriteNothing(10_000));

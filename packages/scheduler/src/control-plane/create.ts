@@ -67,9 +67,6 @@ export function createControlPlane<Table extends string = string>(
   options: ControlPlaneOptions,
 ): ControlPlane<Table> {
   const store = internalOf(options.store) as SqlStore;
-  if (store.database === undefined) {
-    throw new TypeError("createControlPlane needs a SQL store: use postgresStore or sqliteStore");
-  }
   const sql = controlPlaneSql(store.database);
   const connection = connectionOf(store.database);
   const remote = remoteJobs(store.database);

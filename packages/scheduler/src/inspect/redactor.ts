@@ -30,9 +30,7 @@ export function createRedactor(fields: readonly string[], store: InternalStore):
     maskFor(dataOf(record), prepared.get(record)?.secrets);
   const prepare = async (records: readonly JobRecord[], isWhole: boolean): Promise<void> => {
     const secretsOf = await readSecrets(store, { secretsIn, largeSecretsOf }, { records, isWhole });
-    // The memory store gives the same record to concurrent requests.
-    for (const record of records.filter((job) => isWhole || !prepared.get(job)?.isWhole))
-      prepared.set(record, { secrets: secretsOf(record), isWhole });
+    for (const record of records) prepared.set(record, { secrets: secretsOf(record), isWhole });
   };
   return {
     prepare: (records, shown) =>

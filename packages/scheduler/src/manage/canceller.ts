@@ -75,8 +75,7 @@ export function createCanceller(): Canceller {
         return write;
       });
       if (!isWritten || cancellation === undefined) return false;
-      if (store.transactions.mode === "ignored") await finish(runtime, [cancellation]);
-      else if (pending.size < MAX_PENDING) {
+      if (pending.size < MAX_PENDING) {
         pending.set(identityOf(cancellation.write.before), cancellation);
         if (polled === undefined) void inNeutralContext(() => poll(runtime));
       }

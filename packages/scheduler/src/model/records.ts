@@ -96,7 +96,7 @@ export interface JobWrite {
   readonly isAbandoned?: boolean | undefined;
   /** What the ledger keeps of a run that failed or was missed, or whose record is removed. */
   readonly final?: FinalResult | undefined;
-  /** A new Job that is stored if and only if this write is, by a store with `storesFollowUps`. */
+  /** A new Job that is stored if and only if this write is. */
   readonly followUp?: JobRecord | undefined;
 }
 

@@ -167,16 +167,37 @@ export function storeOpener(runtime: Runtime): {
   return { open, openNow, abandonOpening, close };
 }
 
+const TRANSACTION_CALLS = [
+  "apply",
+  "cancel",
+  "delete",
+  "remove",
+  "enqueue",
+  "enqueueMany",
+] as const;
+
+/** The same calls, of which those that take a `transaction` are bound to it. */
+export function withTransactions<
+  Calls extends Record<(typeof TRANSACTION_CALLS)[number], (subject: never) => unknown>,
+>(store: InternalStore, calls: Calls): Calls {
+  const bound = TRANSACTION_CALLS.map((name) => [name, boundToTransaction(store, calls[name])]);
+  return { ...calls, ...Object.fromEntries(bound) };
+}
+
 /** The same method, bound to the transaction that is open when it is called. */
 export function boundToTransaction<Method extends (subject: never, options?: never) => unknown>(
   { transactions }: InternalStore,
   method: Method,
 ): Method {
   const call = method as unknown as (subject: unknown, options: unknown) => Promise<unknown>;
+  const isBound = (transaction: unknown): boolean =>
+    transactions.mode === "ignored"
+      ? transaction !== undefined
+      : // The method itself explains what is wrong with anything else. Knex passes a function.
+        typeof transaction === "object" || typeof transaction === "function";
   const bound = (subject: unknown, options?: { readonly transaction?: unknown }): unknown =>
-    // The method itself explains what is wrong with anything else. Knex passes a function.
-    typeof options?.transaction === "object" || typeof options?.transaction === "function"
-      ? transactions.bind(options.transaction, (transaction) =>
+    isBound(options?.transaction)
+      ? transactions.bind(options?.transaction, (transaction) =>
           call(subject, { ...options, transaction }),
         )
       : call(subject, options);

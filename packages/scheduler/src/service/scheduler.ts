@@ -29,7 +29,13 @@ import { dueRunner } from "./due-runner.ts";
 import type { SchedulerOptions, StopOptions } from "./options.ts";
 import { checkOptions, checkRunDue, checkStart, drainMsOf } from "./options.ts";
 import type { RunDueOptions, RunDueResult } from "./run-due.ts";
-import { boundToTransaction, runtimeOf, storeOpener, withRecorder } from "./runtime.ts";
+import {
+  boundToTransaction,
+  runtimeOf,
+  storeOpener,
+  withRecorder,
+  withTransactions,
+} from "./runtime.ts";
 
 /** Schedules and Jobs over one database. */
 export interface Scheduler<W extends WorkByName = Handlers> extends SchedulerCalls<W> {
@@ -86,27 +92,18 @@ export function createScheduler<W extends WorkByName>(options: SchedulerOptions<
   const runner = dueRunner(runtime, open, handlers, options);
   const works = (): readonly string[] => [...handlers.keys()];
   const onCancelled = (): void => running?.worker.renewSoon();
-  const schedules = scheduleCalls(open, works);
   const canceller = createCanceller();
   const inserts = sharedInserts();
-  const jobs = jobCalls<W>(open, () => running?.worker, openNow, canceller, inserts);
-  const manage = manageCalls(open, onCancelled);
   const send = boundToTransaction(store, sender(open));
-  const calls = {
+  const calls = withTransactions(store, {
     waitFor: waiter.waitFor,
-    ...schedules,
-    ...manage,
+    ...scheduleCalls(open, works),
+    ...manageCalls(open, onCancelled),
     ...syncCalls(open),
     ...flowCalls<W>(open),
     ...queueCalls(open),
-    ...jobs,
-    apply: boundToTransaction(store, schedules.apply),
-    cancel: boundToTransaction(store, jobs.cancel),
-    delete: boundToTransaction(store, manage.delete),
-    remove: boundToTransaction(store, schedules.remove),
-    enqueue: boundToTransaction(store, jobs.enqueue),
-    enqueueMany: boundToTransaction(store, jobs.enqueueMany),
-  };
+    ...jobCalls<W>(open, () => running?.worker, openNow, canceller, inserts),
+  });
   const handler = serviceHandler(
     { open, works, cancel: calls.cancel, onCancelled },
     store,

@@ -27,7 +27,7 @@ import {
 import { type Findings, limitsReport, stateOf } from "./queue-state.ts";
 import { readUsage } from "./usage.ts";
 
-// The claim of SQLite and the memory store, in the steps of `postgres/routines/claim.sql`:
+// SQLite's claim, in the steps of `postgres/routines/claim.sql`:
 //
 //   1. inspect  inspectQueue                  its limits, and its Jobs that have become due
 //   2. lock     the store's transaction       one claim at a time
@@ -35,7 +35,7 @@ import { readUsage } from "./usage.ts";
 //   4. pick     pickInTurns (local-picks.ts)  which Jobs
 //   5. hold     holdJobs                      their leases or reservations
 //
-// These stores have no network round trip to hide, so they prefetch no Jobs of a queue with limits.
+// SQLite has no network round trip to hide, so it prefetches no Jobs of a queue with limits.
 
 /** The most passes over the queues in one exchange. It also bounds the blocked groups visited. */
 const MAX_ROUNDS = 8;
@@ -56,7 +56,6 @@ type FlowMethods =
 
 /** What one exchange reads and writes for one queue, while other claims are excluded. */
 export interface QueueTransaction extends PickTransaction, Pick<FlowTransaction, FlowMethods> {
-  readonly canReserve: boolean;
   /** The workers whose heartbeat has not expired. */
   workers(): Promise<readonly Pick<WorkerRecord, "id" | "works" | "concurrency">[]>;
   /** The leases of all queues. */
@@ -150,8 +149,8 @@ export async function claimQueues(
   return { jobs: interleave(queues.map(({ jobs }) => jobs)), queues: reportsOf(claim, queues) };
 }
 
-const reserves = ({ request, tx, report }: QueueClaim): boolean =>
-  tx.canReserve && request.mayReserve === true && !report.isLimited;
+const reserves = ({ request, report }: QueueClaim): boolean =>
+  request.mayReserve === true && !report.isLimited;
 
 /** The bytes that this claim may still lease or reserve. The Job that exceeds them is the last. */
 const bytesFor = ({ free }: Claim, queue: QueueClaim): number =>

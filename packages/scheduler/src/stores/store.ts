@@ -113,8 +113,6 @@ export interface InternalStore extends Store {
   /** The `keys` whose Job is too large to be returned by a list query, each with its size. */
   largeSizes(keys: readonly JobKey[]): Promise<readonly (JobKey & { readonly bytes: number })[]>;
   readonly exchange: Exchange;
-  /** Whether an exchange can reserve (prefetch) Jobs. */
-  readonly canReserve: boolean;
   /**
    * Returns up to `limit` groups with due Jobs that sort after `after`. As a repair, it puts back
    * any of these groups that could start a Job but is missing from its queue's round-robin.

@@ -177,7 +177,6 @@ export function createPrefetch(worker: WorkerState): Prefetch {
       clock.elapsed() < (worker.suspectsDueAt ?? -Infinity),
     track,
     target() {
-      if (!store.canReserve) return 0;
       const slots = worker.concurrency - countLongRunning(worker);
       const count = prefetchCount(pace, slots, prefetchLimit(worker));
       return Math.max(0, count - countSuccessors(worker));

@@ -160,7 +160,7 @@ it.each([
       const claim = { works: ["remote"], worker: "new", limit: 500, leaseMs: 1_000 };
       const oldest = `select count(*) as n from ${jobs} where work = 'remote' and worker is null
       and due_at = ${originals.find(({ id }) => id === "pending")?.dueAt}`;
-      const waiting = async () => Number((await databaseOf(migrated)?.exec(oldest, []))?.[0]?.n);
+      const waiting = async () => Number((await databaseOf(migrated).exec(oldest, []))?.[0]?.n);
       const backlog = await waiting();
       for (let i = 0; i < 4; i += 1) await claimJobs(migrated, claim);
       expect(await waiting()).toBe(backlog - 4 * claim.limit);

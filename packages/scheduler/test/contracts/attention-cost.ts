@@ -1,7 +1,6 @@
 import type { Attention } from "@mesh/views";
 import { expect, it } from "vitest";
 import { findOpenFailures } from "../../src/inspect/open-failures.ts";
-import type { SqlDatabase } from "../../src/stores/sql/base/dialect.ts";
 import type { InternalStore } from "../../src/stores/store.ts";
 import { type MakeStore, START, serviceOn } from "../support/dashboard.ts";
 import { databaseOf } from "../support/internal-stores.ts";
@@ -209,7 +208,7 @@ async function withRareFailures(make: MakeStore) {
 
 /** Inserts `count` copies of the stored rows. The arguments are SQL, in which `i` counts from 1. */
 function seedsOf(store: InternalStore, count: number) {
-  const { exec, table } = databaseOf(store) as SqlDatabase;
+  const { exec, table } = databaseOf(store);
   const insert = (statement: string) =>
     exec(
       `with recursive n(i) as (select 1 union all select i + 1 from n where i < ${count})

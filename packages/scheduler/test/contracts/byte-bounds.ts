@@ -199,7 +199,7 @@ export function byteBoundContract(name: string, make: MakeMeteredStore): void {
       const ids = ["f", "e", "d", "c", "b", "a"];
       const job = { work: "scan", input: TEXT, delaySeconds: 60 };
       await scheduler.enqueueMany(ids.map((id) => ({ ...job, id })));
-      const database = databaseOf(store) as SqlDatabase;
+      const database = databaseOf(store);
       const jobs = database.table("jobs");
       let hasChanged = false;
       const exec: typeof database.exec = async (text, values) => {

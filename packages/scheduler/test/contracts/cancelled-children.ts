@@ -18,7 +18,10 @@ const parentOf =
     );
 
 /** A cancellation that meets children whose results are not stored yet. It needs real time. */
-export function cancelledChildrenContract(name: string, make: () => Promise<StoreUnderTest>): void {
+export function cancelledChildrenContract(
+  name: string,
+  make: () => Promise<Omit<StoreUnderTest, "transact">>,
+): void {
   async function open() {
     const under = await make();
     onTestFinished(() => under.end());

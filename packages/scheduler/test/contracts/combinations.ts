@@ -429,7 +429,7 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
       expect(await exec(text, [])).toEqual([{ attempts: 130 }]);
     });
 
-    it.skipIf(name === "memory")("a fan-in reads each dependency at most once", async () => {
+    it("a fan-in reads each dependency at most once", async () => {
       const { scheduler, store, connect, setTime, statusOf } = setUp();
       const settle = vi.fn(store.wakes.settle);
       const worker = connect({

@@ -3,7 +3,6 @@ import { describe, expect, it, vi } from "vitest";
 import { StoreError } from "../../src/errors/errors.ts";
 import type { HandlerContext } from "../../src/index.ts";
 import { type MakeStore, serviceOn } from "../support/dashboard.ts";
-import { databaseOf } from "../support/internal-stores.ts";
 import { eventually } from "../support/time.ts";
 import { everyResponse, placesOf } from "./credentials.ts";
 
@@ -274,9 +273,7 @@ export function dashboardCredentialsContract(name: string, make: MakeStore): voi
     });
 
     it("searches equally far for a hidden value, a wrong guess and a visible value", async () => {
-      const { store, enqueue, get, clock } = await serviceOn(make);
-      // The memory store searches without a bound of its own.
-      if (databaseOf(store) === undefined) return;
+      const { enqueue, get, clock } = await serviceOn(make);
       for (const [count, input] of [
         [1_000, {}],
         [1, { user: "ada-17" }],

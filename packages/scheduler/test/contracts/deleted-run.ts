@@ -26,6 +26,6 @@ export async function expectResumedAfter(command: string, storeAt: StoreAt): Pro
     return (await scheduler.counts()).other?.pending;
   };
   expect([await pendingAfterAMinute(), await pendingAfterAMinute()]).toEqual([1, 1]);
-  await databaseOf(store)?.exec(`${command} ${databaseOf(store)?.table("jobs")}`, []);
+  await databaseOf(store).exec(`${command} ${databaseOf(store).table("jobs")}`, []);
   expect(await pendingAfterAMinute()).toBe(1);
 }

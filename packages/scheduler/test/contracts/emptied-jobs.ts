@@ -1,6 +1,5 @@
 import { expect, onTestFinished } from "vitest";
 import { createScheduler, type HandlerContext } from "../../src/index.ts";
-import type { SqlDatabase } from "../../src/stores/sql/base/dialect.ts";
 import type { InternalStore } from "../../src/stores/store.ts";
 import { databaseOf } from "../support/internal-stores.ts";
 
@@ -16,7 +15,7 @@ export async function expectNoChildLeft(store: InternalStore): Promise<void> {
   await scheduler.enqueue({ work: "order", id: "order" });
   await scheduler.runDue();
   await scheduler.start();
-  const { exec, table } = databaseOf(store) as SqlDatabase;
+  const { exec, table } = databaseOf(store);
   const jobs = table("jobs");
   expect(await exec(`select id from ${jobs} where status = 'succeeded'`, [])).toHaveLength(2);
   // SQLite visits rows by rowid, and the children must come before their parent.

@@ -72,11 +72,11 @@ export function enqueueManyContract(name: string, make: () => Promise<StoreUnder
       expect(await stored()).toBe(0);
     });
 
-    it.skipIf(name === "memory")("commits and rolls back with the caller", async () => {
+    it("commits and rolls back with the caller", async () => {
       const { scheduler, transact, seen, stored } = await open();
       await scheduler.start();
       for (const input of ["rollback", "commit"] as const) {
-        await transact?.(input, async (transaction) => {
+        await transact(input, async (transaction) => {
           await scheduler.enqueueMany(Array(3).fill({ work: "mail", input }), { transaction });
         });
       }

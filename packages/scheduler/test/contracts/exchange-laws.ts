@@ -130,12 +130,10 @@ export function exchangeLaws(name: string, storeAt: StoreAt, numRuns: number): v
   }
 
   it(`on ${name} exchanges pick what the limits allow, in order, then write nothing`, async () => {
-    const opened = await openStore();
+    const { store, clock } = await openStore();
     const picks = { plain: 0, other: 0 };
     await fc.assert(
       fc.property(caseArbitrary, async ({ crowd, hasDebounce, steps, ...given }) => {
-        // A new database is slow to migrate, and the memory store slows down with each Job.
-        const { store, clock } = databaseOf(opened.store) ? opened : await openStore();
         const queues = given.queues.map(({ limits, handlers }) => newQueue(limits, handlers));
         const first = at(queues, 0);
         const workers = workersOf(queues);

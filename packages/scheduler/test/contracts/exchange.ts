@@ -71,7 +71,7 @@ export function exchangeContract(name: string, storeAt: StoreAt): void {
       const store = storeAt(() => START);
       const { enqueue, exchange } = await driverOf(store, { a: {} });
       if (!wasDeclared)
-        await databaseOf(store)?.exec(`delete from ${databaseOf(store)?.table("handlers")}`, []);
+        await databaseOf(store).exec(`delete from ${databaseOf(store).table("handlers")}`, []);
       await enqueue(3, (i) => ({ work: "a", id: `job-${i}`, group: "g", priority: i }));
       const next = async () => (await exchange(1)).jobs.map(({ record }) => record.id);
       expect(await next()).toEqual(["job-2"]);

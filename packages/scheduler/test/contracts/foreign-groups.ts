@@ -2,7 +2,6 @@ import { randomBytes } from "node:crypto";
 import { describe, expect, it } from "vitest";
 import { definitionsOf } from "../../src/handlers/definitions.ts";
 import type { FlowLimits } from "../../src/index.ts";
-import type { SqlDatabase } from "../../src/stores/sql/base/dialect.ts";
 import type { NewJob } from "../support/exchange.ts";
 import { databaseOf } from "../support/internal-stores.ts";
 import { worldOf } from "./fairness.ts";
@@ -145,8 +144,8 @@ function wakeUps(counting: () => CountingStore): void {
         expect([await other.claim(), await other.claim({ ends: 1 })]).toEqual([["b1"], []]);
       } else if (how === "cancelled") await producer.cancel("b1");
       else
-        await databaseOf(store)?.exec(
-          `delete from ${databaseOf(store)?.table("jobs")} where id = 'b1'`,
+        await databaseOf(store).exec(
+          `delete from ${databaseOf(store).table("jobs")} where id = 'b1'`,
           [],
         );
       expect(await own.claim()).toEqual(["a2"]);
@@ -212,7 +211,7 @@ function wakeUps(counting: () => CountingStore): void {
 
   it("gets a turn from the upkeep if its mark is wrong", async () => {
     const { store, enqueue, own } = await passed({});
-    const { exec, table, isPostgres } = databaseOf(store) as SqlDatabase;
+    const { exec, table, isPostgres } = databaseOf(store);
     await enqueue("a2", { group: "g" });
     await exec(`update ${table("turns")} set only_for = '${isPostgres ? "{b}" : '["b"]'}'`, []);
     expect(await own.claim()).toEqual([]);

@@ -4,7 +4,6 @@ import { createScheduler, type HandlerContext, type WorkContext } from "../../sr
 import { summaryOf } from "../../src/inspect/views.ts";
 import { factsOf, readJob } from "../../src/model/job-state.ts";
 import { queuedFrom } from "../../src/model/phase.ts";
-import type { SqlDatabase } from "../../src/stores/sql/base/dialect.ts";
 import { WRITTEN_AT } from "../fixtures/e67ec33/read.ts";
 import { claimJobs } from "../support/claims.ts";
 import { databaseOf, remoteJobsOf } from "../support/internal-stores.ts";
@@ -27,7 +26,7 @@ export function jobViewContract(
     const scheduler = createScheduler({ store, work: { failTwice }, onEvent: () => undefined });
     onTestFinished(() => scheduler.stop());
     await scheduler.schedules();
-    const { exec, table } = databaseOf(store) as SqlDatabase;
+    const { exec, table } = databaseOf(store);
     const from = `from ${table("job_view")} v where id = $1 and namespace = $2`;
     async function view(id: string, namespace = "default") {
       const columns = kind === "sqlite" ? "*" : "row_to_json(v)::text as json";
@@ -110,7 +109,7 @@ export function jobViewContract(
       finished_at: iso(NOW),
     });
     // Workers clean their messages, but stored ones may come from elsewhere.
-    const { exec, table } = databaseOf(store) as SqlDatabase;
+    const { exec, table } = databaseOf(store);
     const escapes = "\\u0000 \\ud800 end";
     await exec(`update ${table("jobs")} set history = replace(history, 'timeout', $1)`, [escapes]);
     expect((await view("a")).last_error).toContain(escapes);
@@ -147,7 +146,7 @@ export function jobViewContract(
     const store = (await create("empty")).store(() => now);
     const seen: unknown[] = [];
     const look = async (): Promise<void> => {
-      const { exec, table } = databaseOf(store) as SqlDatabase;
+      const { exec, table } = databaseOf(store);
       const [row] = await exec(`select started_at, attempts from ${table("job_view")}`, []);
       const { startedAt } = (await scheduler.job("a")) ?? {};
       const since = (at: unknown): number => (new Date(at as Date).getTime() - NOW) / 1000;
@@ -185,7 +184,7 @@ export function jobViewContract(
 
   it("the manual describes every column, and its queries run", async () => {
     const { store } = await setUp("released");
-    const { exec, table } = databaseOf(store) as SqlDatabase;
+    const { exec, table } = databaseOf(store);
     const page = readFileSync(new URL("../../../../docs/library/sql.md", import.meta.url), "utf8");
     const section = page.split(/^#+ /m).find((text) => text.startsWith("`job_view`"));
     const [row] = await exec(`select * from ${table("job_view")} limit 1`, []);

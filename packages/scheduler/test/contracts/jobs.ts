@@ -22,7 +22,7 @@ export interface StoreUnderTest {
   /** The store, open. */
   readonly store: InternalStore;
   /** Runs a caller's transaction, which ends with `end`. */
-  transact?(
+  transact(
     end: "commit" | "rollback",
     work: (transaction: unknown) => Promise<void>,
   ): Promise<void>;
@@ -320,10 +320,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       expect(await store.saveJobs(records.map((before) => ({ before })))).toEqual([]);
     });
 
-    it("a Job in the caller's transaction exists exactly when that is committed", async ({
-      skip,
-    }) => {
-      if (under.transact === undefined) return skip("there are no transactions in memory");
+    it("a Job in the caller's transaction exists exactly when that is committed", async () => {
       const { scheduler } = await started({ a: () => undefined });
       const counts: number[] = [];
       for (const end of ["rollback", "commit"] as const) {
@@ -336,8 +333,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       expect(counts).toEqual([0, 1]);
     });
 
-    it("enqueue returns an existing Job in the caller's transaction too", async ({ skip }) => {
-      if (under.transact === undefined) return skip("there are no transactions in memory");
+    it("enqueue returns an existing Job in the caller's transaction too", async () => {
       const { scheduler, events } = await started({ a: () => undefined });
       const job = { work: "a", id: "twice" } as const;
       await scheduler.enqueue(job);

@@ -28,7 +28,7 @@ function setUp(metered: MakeMeteredStore) {
   return {
     scheduler,
     state,
-    database: databaseOf(store) as SqlDatabase,
+    database: databaseOf(store),
     /** Stores copies of a Job, which are newer than it. */
     async copy(id: string, count: number) {
       const [job] = (await store.loadJobs([{ namespace: "default", id }])) as [JobRecord];

@@ -147,9 +147,8 @@ function counting(make: Make): void {
     });
   });
 
-  it("counts a caller's Job once it is committed", async ({ skip }) => {
+  it("counts a caller's Job once it is committed", async () => {
     const { scheduler, transact } = await open(make);
-    if (transact === undefined) return skip();
     for (const end of ["commit", "rollback"] as const) {
       await transact(
         end,
@@ -310,9 +309,8 @@ function cancellingMany(make: Make): void {
     );
   });
 
-  it("waits to learn whether a reserved Job has started", async ({ skip }) => {
+  it("waits to learn whether a reserved Job has started", async () => {
     const { scheduler, connect, store } = await open(make);
-    if (!store.canReserve) return skip();
     await scheduler.enqueueMany([ONCE, ONCE]);
     const reserved = await reserveJobs(store, request);
     const started = reserved.map(({ record }) => ({

@@ -10,10 +10,7 @@ import type { StoreAt } from "./flow.ts";
 export function manualRetriesContract(name: string, storeAt: StoreAt): void {
   describe(`a step after the failure on ${name}`, () => undoneSteps(storeAt));
   describe(`edited children on ${name}`, () => editedChildren(storeAt));
-  // The memory store prefetches nothing.
-  describe.skipIf(name === "memory")(`a prefetched child on ${name}`, () =>
-    prefetchedChild(storeAt),
-  );
+  describe(`a prefetched child on ${name}`, () => prefetchedChild(storeAt));
 }
 
 type Undo = (context: HandlerContext, cause: unknown) => Promise<unknown>;

@@ -14,7 +14,6 @@ import type { Runtime } from "../../src/runtime/context.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import type { Database } from "../../src/stores/database.ts";
 import { LEDGER } from "../../src/stores/sql/base/builder.ts";
-import type { SqlDatabase } from "../../src/stores/sql/base/dialect.ts";
 import { retentionMethods } from "../../src/stores/sql/retention.ts";
 import type { InternalStore } from "../../src/stores/store.ts";
 import { intercept } from "../support/intercept.ts";
@@ -260,10 +259,7 @@ export function deleteExpiredContract(name: string, make: MakeStore): void {
   it(`${name}: deleteExpired leaves the same rows as the state machine`, async () => {
     const { store, clock, runtime } = await retentionWorld(make);
     // Without bulk deletion, every expired Job is left to the state machine.
-    const { deleteExpired } = retentionMethods(
-      databaseOf(store) as SqlDatabase,
-      async () => undefined,
-    );
+    const { deleteExpired } = retentionMethods(databaseOf(store), async () => undefined);
     const withoutDelete = intercept(store, { deleteExpired });
     const plans = fc.array(jobPlans, { minLength: 4, maxLength: 8 });
     const property = fc.property(plans, days, days, async (jobs, keepDays, day) => {

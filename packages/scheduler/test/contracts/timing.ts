@@ -113,32 +113,28 @@ function newJobs(storeAt: StoreAt): void {
     expect((await runAt(0)).map((id) => ids.indexOf(id))).toEqual([3, 1, 2, 0]);
   });
 
-  it.for([true, false])(
-    "waits for a reservation, whose worker starts it: %s",
-    async (starts, { skip }) => {
-      const { scheduler, store, expectStart } = worldOf(storeAt);
-      await scheduler.enqueue(JOB);
-      const request = { works: ["w"], worker: "other", limit: 1, leaseMs: 60_000 };
-      if (!store.canReserve) return skip();
-      const reserved = await reserveJobs(store, request);
-      expect(reserved).toHaveLength(1);
-      const moved = scheduler.reschedule("j", { delaySeconds: 10 });
-      const claim = starts && {
-        status: "running",
-        worker: "other",
-        claimedAt: START,
-        ...leasedUntil(START + 60_000),
-      };
-      await store.saveJobs(
-        reserved.map(({ record: before }) => ({
-          before,
-          next: { ...before, version: before.version + 1, ...claim },
-        })),
-      );
-      expect(await moved).toBe(!starts);
-      if (!starts) await expectStart(10);
-    },
-  );
+  it.for([true, false])("waits for a reservation, whose worker starts it: %s", async (starts) => {
+    const { scheduler, store, expectStart } = worldOf(storeAt);
+    await scheduler.enqueue(JOB);
+    const request = { works: ["w"], worker: "other", limit: 1, leaseMs: 60_000 };
+    const reserved = await reserveJobs(store, request);
+    expect(reserved).toHaveLength(1);
+    const moved = scheduler.reschedule("j", { delaySeconds: 10 });
+    const claim = starts && {
+      status: "running",
+      worker: "other",
+      claimedAt: START,
+      ...leasedUntil(START + 60_000),
+    };
+    await store.saveJobs(
+      reserved.map(({ record: before }) => ({
+        before,
+        next: { ...before, version: before.version + 1, ...claim },
+      })),
+    );
+    expect(await moved).toBe(!starts);
+    if (!starts) await expectStart(10);
+  });
 
   it("refuses invalid options, and looks in the given namespace", async () => {
     const { scheduler } = worldOf(storeAt);

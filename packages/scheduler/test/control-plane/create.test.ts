@@ -11,7 +11,6 @@ import {
 } from "../../src/control-plane.ts";
 import type { SchedulerEvent } from "../../src/index.ts";
 import { sqliteStore } from "../../src/sqlite.ts";
-import { memoryStore } from "../../src/testing.ts";
 
 const NOW = Date.UTC(2026, 0, 1);
 const namespace = "default";
@@ -45,11 +44,6 @@ const cancellation = (record: StoredJob) => ({
   record,
   state: readJob(record),
   event: { type: "cancelRequested", at: NOW } as const,
-});
-
-it("refuses a store without a database", () => {
-  const store = memoryStore(Date.now);
-  expect(() => createControlPlane({ store })).toThrow("needs a SQL store");
 });
 
 it("inserts only the first of two concurrent Jobs with one id", async () => {

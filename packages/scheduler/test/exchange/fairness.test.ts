@@ -1,11 +1,9 @@
 import { fairnessContract, reservationContract, wakeContract } from "../contracts/fairness.ts";
 import type { StoreAt } from "../contracts/flow.ts";
-import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
+import { sqliteStore } from "../support/internal-stores.ts";
 
 const sqlite: StoreAt = (now) => sqliteStore(":memory:", { now });
 
-fairnessContract("memory", memoryStore);
-wakeContract("memory", memoryStore);
 fairnessContract("SQLite", sqlite);
 wakeContract("SQLite", sqlite);
 reservationContract("SQLite", sqlite);

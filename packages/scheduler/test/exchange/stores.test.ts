@@ -11,7 +11,6 @@ useVirtualTime();
 
 const sqlite: StoreAt = (now) => sqliteStore(":memory:", { now });
 
-exchangeContract("memory", memoryStore);
 exchangeContract("SQLite", sqlite);
 sqlExchangeContract("SQLite", sqlite);
 

@@ -2,14 +2,12 @@ import { describe, expect, it } from "vitest";
 import { decideOwnership } from "../../src/handlers/declarations.ts";
 import { flowChangesContract } from "../contracts/flow-changes.ts";
 import { lateDefaultsContract } from "../contracts/late-defaults.ts";
-import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
+import { sqliteStore } from "../support/internal-stores.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();
 
-flowChangesContract("memory", memoryStore);
 flowChangesContract("SQLite", (now) => sqliteStore(":memory:", { now }));
-lateDefaultsContract("memory", memoryStore);
 lateDefaultsContract("SQLite", (now) => sqliteStore(":memory:", { now }));
 
 describe("the handlers that a worker owns", () => {

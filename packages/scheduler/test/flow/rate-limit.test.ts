@@ -210,7 +210,7 @@ it("SQLite names a pause that another process has stored", async () => {
   onTestFinished(() => Promise.resolve(unsubscribe()).then(end));
   for (const [i, group] of ["g", "h"].entries()) {
     const row = `('a', '${group}', ${Date.now() + 60_000}, null)`;
-    await transact?.("commit", async (own) =>
+    await transact("commit", async (own) =>
       (own as { exec(text: string): void }).exec(`insert into mesh_work_pauses values ${row}`),
     );
     await waitUntil(() => count > i);

@@ -2,7 +2,7 @@ import { groupLimitsContract } from "../contracts/group-limits.ts";
 import { limitChangesContract } from "../contracts/limit-changes.ts";
 import { sharedQueuesContract } from "../contracts/shared-queues.ts";
 import { ungroupedOrderContract } from "../contracts/ungrouped-order.ts";
-import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
+import { sqliteStore } from "../support/internal-stores.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();
@@ -13,6 +13,5 @@ for (const contract of [
   groupLimitsContract,
   ungroupedOrderContract,
 ]) {
-  contract("memory", memoryStore);
   contract("SQLite", (now) => sqliteStore(":memory:", { now }));
 }

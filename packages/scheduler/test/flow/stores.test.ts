@@ -1,7 +1,7 @@
 import { combinationContract } from "../contracts/combinations.ts";
 import { flowContract, type StoreAt } from "../contracts/flow.ts";
 import { flowLaws } from "../contracts/flow-laws.ts";
-import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
+import { sqliteStore } from "../support/internal-stores.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();
@@ -9,10 +9,7 @@ useVirtualTime();
 const sqlite: StoreAt = (now) => sqliteStore(":memory:", { now });
 
 flowContract("the test scheduler");
-flowContract("memory", memoryStore);
 flowContract("SQLite", sqlite);
-combinationContract("memory", memoryStore);
 combinationContract("SQLite", sqlite);
 // volume.test.ts runs more cases.
-flowLaws("memory", memoryStore, 15);
 flowLaws("SQLite", sqlite, 15);

@@ -4,6 +4,7 @@ import { memoryStore } from "../support/internal-stores.ts";
 
 it("workers do not overwrite the limits of a queue that their handlers have left", async () => {
   const store = memoryStore(() => 0);
+  await store.open();
   const changes: string[] = [];
   const emit = ({ message }: { message: string }) => void changes.push(message);
   const earlier = [1, 2].map((global) =>

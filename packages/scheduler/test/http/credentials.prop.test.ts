@@ -7,7 +7,6 @@ import { dashboardCredentialsContract } from "../contracts/dashboard-credentials
 import { serviceOn } from "../support/dashboard.ts";
 import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 
-dashboardCredentialsContract("memory", memoryStore);
 dashboardCredentialsContract("SQLite", (now) => sqliteStore(":memory:", { now }));
 
 const shown = (input: unknown, redact: readonly string[] = []): unknown =>

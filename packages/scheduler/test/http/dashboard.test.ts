@@ -1,12 +1,11 @@
 import { jobListContract } from "../contracts/job-list.ts";
 import { overviewContract } from "../contracts/overview.ts";
 import { queueFilterContract } from "../contracts/queue-filters.ts";
-import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
+import { sqliteStore } from "../support/internal-stores.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();
 
 for (const contract of [overviewContract, jobListContract, queueFilterContract]) {
-  contract("memory", memoryStore);
   contract("SQLite", (now) => sqliteStore(":memory:", { now }));
 }

@@ -2,7 +2,6 @@ import type { InternalStore } from "../../src/stores/store.ts";
 import { overdueContract } from "../contracts/overdue.ts";
 import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 
-overdueContract("memory", memoryStore);
 overdueContract("SQLite", (now) => sqliteStore(":memory:", { now }));
 // `Object.entries` omits the symbol under which a built-in store keeps its internal calls.
 overdueContract(

@@ -108,6 +108,7 @@ it("a suspended schedule that is triggered every day keeps no more than others",
 async function decided(spec: Partial<CronJob>) {
   const clock = { now: Date.parse("2026-10-01T00:00Z") };
   const store = memoryStore(() => clock.now);
+  await store.open();
   const events: SchedulerEvent[] = [];
   const runtime = runtimeOf({ store, onEvent: (event) => void events.push(event) });
   const every: CronJob = { ...nightly, schedule: "* * * * *" };

@@ -11,7 +11,6 @@ const DAY = 86_400;
 const after = (seconds: number): number => now + seconds * 1000;
 const fail = (): Promise<void> => Promise.reject(new Error("failed"));
 
-defaultsContract("memory", memoryStore);
 defaultsContract("SQLite", (now) => sqliteStore(":memory:", { now }));
 
 it("the test scheduler applies the defaults of a handler that is registered later", async () => {

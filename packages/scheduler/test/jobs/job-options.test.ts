@@ -1,8 +1,7 @@
 import { jobOptionsContract } from "../contracts/job-options.ts";
-import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
+import { sqliteStore } from "../support/internal-stores.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();
 
-jobOptionsContract("memory", memoryStore);
 jobOptionsContract("SQLite", (now) => sqliteStore(":memory:", { now }));

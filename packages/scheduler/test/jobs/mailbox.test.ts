@@ -5,10 +5,9 @@ import { createTestScheduler } from "../../src/testing.ts";
 import type { StoreAt } from "../contracts/flow.ts";
 import { checkBytesOfChildren, mailboxContract, worldOf } from "../contracts/mailbox.ts";
 import { START } from "../support/exchange.ts";
-import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
+import { sqliteStore } from "../support/internal-stores.ts";
 import { connectionTo, newFile } from "../support/sqlite.ts";
 
-mailboxContract("memory", memoryStore);
 mailboxContract("SQLite", (now) => sqliteStore(":memory:", { now }));
 
 /** A new store, which passes the rows of each query to `onRows`. */

@@ -7,7 +7,6 @@ import { intercept } from "../support/intercept.ts";
 import { memoryStore } from "../support/internal-stores.ts";
 import { meteredSqlite } from "../support/metered-sqlite.ts";
 
-pagingContract("memory", (now) => memoryStore(now));
 pagingContract("SQLite", meteredSqlite);
 
 it.each<[object, RegExp]>([

@@ -9,13 +9,12 @@ import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 import { schedulerOf } from "../support/one-handler.ts";
 import { itExceptOnBun } from "../support/runtime.ts";
 
-resumptionContract("memory", memoryStore);
 describe("with async hooks on", () => {
   beforeAll(() => {
     const hook = createHook({ init() {}, before() {}, after() {}, promiseResolve() {} }).enable();
     return () => hook.disable();
   });
-  resumptionContract("memory", memoryStore);
+  resumptionContract("SQLite", memoryStore);
 });
 resumptionContract("SQLite", (now) => sqliteStore(":memory:", { now }));
 

@@ -11,7 +11,6 @@ import { timingContract } from "../contracts/timing.ts";
 import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 import { itExceptOnBun } from "../support/runtime.ts";
 
-timingContract("memory", memoryStore);
 timingContract("SQLite", (now) => sqliteStore(":memory:", { now }));
 
 it("RetryAfterError keeps its cause, and refuses an invalid delay", () => {

@@ -3,11 +3,9 @@ import { defineWork, type HandlerContext, type WorkDefinition } from "../../src/
 import { createTestScheduler } from "../../src/testing.ts";
 import { retriedTreesContract } from "../contracts/retried-trees.ts";
 import { waitsContract } from "../contracts/waits.ts";
-import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
+import { sqliteStore } from "../support/internal-stores.ts";
 
-waitsContract("memory", memoryStore);
 waitsContract("SQLite", (now) => sqliteStore(":memory:", { now }));
-retriedTreesContract("memory", memoryStore);
 retriedTreesContract("SQLite", (now) => sqliteStore(":memory:", { now }));
 
 it("a retry right after a tree has failed repeats no old failure", async () => {

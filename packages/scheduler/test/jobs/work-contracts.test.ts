@@ -5,7 +5,6 @@ import { createTestScheduler } from "../../src/testing.ts";
 import { workContracts } from "../contracts/work-contracts.ts";
 import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 
-workContracts("memory", memoryStore);
 workContracts("SQLite", (now) => sqliteStore(":memory:", { now }));
 
 const now = "2027-03-01T00:00Z";

@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { errorFrom } from "../../src/errors/stored-error.ts";
 import { headlineOf, messageOf } from "../../src/errors/thrown.ts";
 import { FAILING, placesOf, spreadError } from "../contracts/credentials.ts";
-import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
+import { memoryStore } from "../support/internal-stores.ts";
 
 const secrets = fc.stringMatching(/^[A-Za-z0-9_-]{12,40}$/).map((tail) => `s3${tail}`);
 
@@ -76,11 +76,8 @@ it("the text of an error has no planted secret", async () => {
 const ORDINARY = { tokenCount: 12, nextPageToken: "page-17", authorizationId: "auth_17" };
 
 it("an error keeps its ordinary fields on every path, and no planted secret", async () => {
-  const stores = fc.constantFrom(memoryStore, (now: () => number) =>
-    sqliteStore(":memory:", { now }),
-  );
   await fc.assert(
-    fc.property(stores, secrets, texts, async (make, secret, textOf) => {
+    fc.property(secrets, texts, async (secret, textOf) => {
       const text = textOf(secret);
       const fields = { ...ORDINARY, missingHeaders: ["x-request-id"], max_tokens: 4096 };
       const hidden = {
@@ -90,7 +87,7 @@ it("an error keeps its ordinary fields on every path, and no planted secret", as
       };
       const fail = () =>
         Promise.reject(Object.assign(new Error(`refused: ${text}`), fields, hidden));
-      const { texts, messages, given, search } = await spreadError(make, fail);
+      const { texts, messages, given, search } = await spreadError(memoryStore, fail);
       expect(placesOf(secret, texts)).toEqual([]);
       expect(await search(secret)).toBe(0);
       for (const id of FAILING) expect(messages[id], id).toContain("refused: ");

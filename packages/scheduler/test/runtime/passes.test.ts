@@ -8,16 +8,17 @@ import { createTestScheduler } from "../../src/testing.ts";
 import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 import { started } from "../support/started.ts";
 
-function timed(start: string) {
+async function timed(start: string) {
   const clock = { now: Date.parse(start) };
   const store = memoryStore(() => clock.now);
+  await store.open();
   const events: SchedulerEvent[] = [];
   const runtime = runtimeOf({ store, onEvent: (event) => void events.push(event) });
   return { clock, store, events, runtime };
 }
 
 it("a Job without a handler in any process waits, and is reported once", async () => {
-  const { clock, store, events, runtime } = timed("2026-10-13T00:00Z");
+  const { clock, store, events, runtime } = await timed("2026-10-13T00:00Z");
   const web = createScheduler({ store, work: { report: () => undefined } });
   await web.enqueue({ work: "report", id: "a" });
   const check = unknownWork(runtime, new Map());
@@ -56,7 +57,7 @@ it("`why` names the handler that this process lacks", async () => {
 });
 
 it("`why` in a script gives the reason of the worker that has the handler", async () => {
-  const { clock, store } = timed("2026-10-13T01:59:50Z");
+  const { clock, store } = await timed("2026-10-13T01:59:50Z");
   const script = createScheduler({ store });
   await script.apply({ name: "nightly", schedule: "0 2 * * *", jobTemplate: { work: "report" } });
   await script.pauseWork("report");
@@ -71,7 +72,7 @@ it.each([
 ])(
   "`why` names a pause before a %s in the process that has the handler",
   async (_, fails, text) => {
-    const { clock, store } = timed("2026-10-13T01:59:50Z");
+    const { clock, store } = await timed("2026-10-13T01:59:50Z");
     const report = () => Promise.reject(new Error("down"));
     const scheduler = createScheduler({ store, work: { report }, onEvent() {} });
     const backoff = { kind: "Constant", delaySeconds: 5 } as const;
@@ -87,7 +88,7 @@ it.each([
 );
 
 it("`why` does not blame the policy for a schedule that no process has evaluated", async () => {
-  const { clock, store } = timed("2026-10-13T00:00Z");
+  const { clock, store } = await timed("2026-10-13T00:00Z");
   const script = createScheduler({ store });
   const spec = { schedule: "0 2 * * *", jobTemplate: { work: "report" } };
   await script.apply({ ...spec, name: "nightly", concurrencyPolicy: "Queue" });
@@ -98,7 +99,7 @@ it("`why` does not blame the policy for a schedule that no process has evaluated
 });
 
 it("an unreadable schedule blocks no other, is listed, and can be recreated", async () => {
-  const { clock, store, events, runtime } = timed("2026-10-13T00:00Z");
+  const { clock, store, events, runtime } = await timed("2026-10-13T00:00Z");
   const scheduler = createScheduler({ store, work: { report: () => undefined } });
   const spec = { schedule: "* * * * *", jobTemplate: { work: "report" } };
   for (const name of ["a", "bad", "c"]) await scheduler.apply({ ...spec, name });
@@ -134,7 +135,7 @@ it("an unreadable schedule blocks no other, is listed, and can be recreated", as
 });
 
 it("an unreadable Job does not delay the deadlines of others", async () => {
-  const { clock, store, events, runtime } = timed("2026-10-13T00:00Z");
+  const { clock, store, events, runtime } = await timed("2026-10-13T00:00Z");
   const web = createScheduler({ store, work: { report: () => undefined } });
   const late = { work: "report", activeDeadlineSeconds: 10 } as const;
   for (const id of ["newer", "other"]) await web.enqueue({ ...late, id });
@@ -168,7 +169,7 @@ it("schedules that were resumed while the clock was ahead are not suspended agai
 });
 
 it("after a clock that was ahead, a schedule continues at once, and nothing runs twice", async () => {
-  const { clock, events, runtime } = timed("2026-10-13T12:00:30Z");
+  const { clock, events, runtime } = await timed("2026-10-13T12:00:30Z");
   const jobTemplate = { work: "report" };
   await applySchedule(runtime, { name: "tick", schedule: "* * * * *", jobTemplate }, "default");
   const pass = scheduleDecider(runtime);

@@ -4,8 +4,7 @@ import { decideDue } from "../../src/schedules/tick.ts";
 import { passOnce, virtualWorker } from "../../src/service/run-once.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import { countingDriver } from "../support/counting-driver.ts";
-import { intercept } from "../support/intercept.ts";
-import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
+import { sqliteStore } from "../support/internal-stores.ts";
 
 async function setUp(policy: "Allow" | "Forbid") {
   const { driver, counts } = countingDriver();
@@ -51,41 +50,3 @@ it("the decision of a run that is on time pays no statement for the turns of run
   await decideDue(runtime);
   expect(counts.statements).toBe(14);
 });
-
-it("a run in the memory store reads as much after 200 runs as after 2000", async () => {
-  let now = Date.parse("2027-03-01T00:00Z");
-  let reads = 0;
-  const counted = <T extends object>(record: T): T =>
-    new Proxy(record, {
-      get(target, field) {
-        reads += 1;
-        return Reflect.get(target, field);
-      },
-    });
-  const memory = memoryStore(() => now);
-  const store = intercept(memory, {
-    decideSchedules: (options, decide) =>
-      memory.decideSchedules(options, (due) =>
-        decide(due).map((change) => ({
-          ...change,
-          ledger: (change.ledger ?? []).map(counted),
-          evidence: change.evidence && counted(change.evidence),
-        })),
-      ),
-    saveJobs: (writes) =>
-      memory.saveJobs(writes.map((one) => ({ ...one, next: one.next && counted(one.next) }))),
-  });
-  const runtime = runtimeOf({ store, keepDays: { jobs: 365 } });
-  const spec = { name: "s", schedule: "*/5 * * * *", failedJobsHistoryLimit: 1 };
-  await applySchedule(runtime, { ...spec, jobTemplate: { work: "w" } }, "default");
-  const worker = virtualWorker(runtime, new Map([["w", () => {}]]));
-  const readsOfRunsUpTo = async (count: number): Promise<number> => {
-    reads = 0;
-    while (worker.countStarted() < count) now = (await passOnce(runtime, worker)) ?? now;
-    return reads;
-  };
-  await readsOfRunsUpTo(200);
-  const early = await readsOfRunsUpTo(300);
-  await readsOfRunsUpTo(2000);
-  expect(await readsOfRunsUpTo(2100)).toBeLessThan(1.2 * early);
-}, 60_000);

@@ -139,19 +139,19 @@ async function play(scenario: Scenario, policy: (typeof POLICIES)[number], store
 }
 
 const STORES = {
-  memory: (): [() => Store, () => void] => {
+  "SQLite in memory": (): [() => Store, () => void] => {
     const store = memoryStore(Date.now);
     return [() => store, () => {}];
   },
-  SQLite: (): [() => Store, () => void] => {
+  "a SQLite file": (): [() => Store, () => void] => {
     const folder = mkdtempSync(join(tmpdir(), "mesh-laws-"));
     return [() => sqliteStore(join(folder, "jobs.db")), () => rmSync(folder, { recursive: true })];
   },
 };
 
 const CASES = POLICIES.flatMap((policy) => [
-  [policy, "memory", 8] as const,
-  [policy, "SQLite", 2] as const,
+  [policy, "SQLite in memory", 8] as const,
+  [policy, "a SQLite file", 2] as const,
 ]);
 
 it.each(CASES)(

@@ -1,9 +1,8 @@
 import { expect, it } from "vitest";
 import { journalCache, NO_ROWS } from "../../src/stores/sql/journal-cache.ts";
 import { journalWritesContract } from "../contracts/journal-writes.ts";
-import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
+import { sqliteStore } from "../support/internal-stores.ts";
 
-journalWritesContract("the memory store", memoryStore);
 journalWritesContract("SQLite", (now) => sqliteStore(":memory:", { now }));
 
 it("the cache drops the journals that were read longest ago, and none for an oversized one", () => {

@@ -3,10 +3,9 @@ import { expect, it } from "vitest";
 import { createScheduler } from "../../src/index.ts";
 import { byteBoundContract } from "../contracts/byte-bounds.ts";
 import { largeInputContract } from "../contracts/large-inputs.ts";
-import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
+import { sqliteStore } from "../support/internal-stores.ts";
 import { meteredSqlite } from "../support/metered-sqlite.ts";
 
-largeInputContract("memory", memoryStore);
 largeInputContract("SQLite", (now) => sqliteStore(":memory:", { now }));
 
 byteBoundContract("SQLite", meteredSqlite);

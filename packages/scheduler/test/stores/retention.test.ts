@@ -6,14 +6,13 @@ import {
   retentionWorld,
 } from "../contracts/retention.ts";
 import { intercept } from "../support/intercept.ts";
-import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
+import { sqliteStore } from "../support/internal-stores.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();
 
 const sqlite = (now: () => number) => sqliteStore(":memory:", { now });
 
-retentionContract("memory", memoryStore);
 retentionContract("sqlite", sqlite);
 deleteExpiredContract("sqlite", sqlite);
 

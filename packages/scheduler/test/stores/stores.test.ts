@@ -7,19 +7,17 @@ import { jobContract } from "../contracts/jobs.ts";
 import { manageContract } from "../contracts/manage.ts";
 import { phaseContract } from "../contracts/phases.ts";
 import { scheduleContract } from "../contracts/schedules.ts";
-import { memory, sqlite } from "../support/stores.ts";
+import { sqlite } from "../support/stores.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();
 
-for (const [name, make] of Object.entries({ memory, sqlite })) {
-  jobContract(name, make);
-  enqueueManyContract(name, make);
-  scheduleContract(name, make);
-  handlerContract(name, make);
-  adapterContract(name, make);
-  manageContract(name, make);
-  phaseContract(name, make);
-  attentionContract(name, make);
-}
+jobContract("SQLite", sqlite);
+enqueueManyContract("SQLite", sqlite);
+scheduleContract("SQLite", sqlite);
+handlerContract("SQLite", sqlite);
+adapterContract("SQLite", sqlite);
+manageContract("SQLite", sqlite);
+phaseContract("SQLite", sqlite);
+attentionContract("SQLite", sqlite);
 assignmentContract("SQLite", sqlite);

@@ -1,4 +1,4 @@
-// The three stores with their internal type, for tests that call a store's methods.
+// The stores with their internal type, for tests that call a store's methods.
 
 import { type RemoteJobs, remoteJobs } from "../../src/control-plane/remote-jobs.ts";
 import * as postgres from "../../src/postgres.ts";
@@ -7,7 +7,7 @@ import type { SqlDatabase } from "../../src/stores/sql/base/dialect.ts";
 import type { SqlStore } from "../../src/stores/sql/store.ts";
 import type { Store } from "../../src/stores/store.ts";
 
-export { createMemoryStore as memoryStore } from "../../src/stores/memory/store.ts";
+export { storeInMemory as memoryStore } from "../../src/stores/sqlite/test-stores.ts";
 
 export const sqliteStore = (...values: Parameters<typeof sqlite.sqliteStore>): SqlStore =>
   sqlite.sqliteStore(...values) as SqlStore;
@@ -15,9 +15,7 @@ export const sqliteStore = (...values: Parameters<typeof sqlite.sqliteStore>): S
 export const postgresStore = (...values: Parameters<typeof postgres.postgresStore>): SqlStore =>
   postgres.postgresStore(...values) as SqlStore;
 
-/** The store's database; undefined for the memory store. */
-export const databaseOf = (store: Store): SqlDatabase | undefined =>
-  (store as Partial<SqlStore>).database;
+export const databaseOf = (store: Store): SqlDatabase => (store as SqlStore).database;
 
 /** The control plane's operations on a SQL store. */
 export const remoteJobsOf = (store: Store): RemoteJobs => remoteJobs((store as SqlStore).database);

@@ -3,12 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import type { StoreUnderTest } from "../contracts/jobs.ts";
-import { memoryStore, sqliteStore } from "./internal-stores.ts";
-
-export const memory = async (): Promise<StoreUnderTest> => {
-  const store = memoryStore(Date.now);
-  return { store, end: async () => undefined };
-};
+import { sqliteStore } from "./internal-stores.ts";
 
 export const sqlite = async (): Promise<StoreUnderTest> => {
   const folder = mkdtempSync(join(tmpdir(), "mesh-scheduler-"));

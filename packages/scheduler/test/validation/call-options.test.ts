@@ -1,10 +1,7 @@
 import { runInNewContext } from "node:vm";
 import { describe, expect, it } from "vitest";
-import { createScheduler, isCallError } from "../../src/index.ts";
-import type { InternalStore } from "../../src/stores/store.ts";
+import { isCallError } from "../../src/index.ts";
 import { createTestScheduler } from "../../src/testing.ts";
-import { intercept } from "../support/intercept.ts";
-import { memoryStore } from "../support/internal-stores.ts";
 
 const NOW = "2026-10-13T00:00Z";
 const LATER = "2026-10-14T00:00Z";
@@ -196,20 +193,6 @@ it.each<[string, string, (test: Test) => Promise<unknown>]>([
   ["ScheduleSpecError", "shape.enum", (t) => t.apply({ ...nightly, dst: "x" as never })],
 ])("a %s has the code %s", async (name, code, call) => {
   await expect(call(fresh())).rejects.toMatchObject({ name, code });
-});
-
-it("apply hands the caller's transaction to the store", async () => {
-  const memory = memoryStore(Date.now);
-  const seen: unknown[] = [];
-  const editSchedule: InternalStore["editSchedule"] = (key, edit, transaction) => {
-    seen.push(transaction);
-    return memory.editSchedule(key, edit);
-  };
-  const transaction = Symbol("transaction");
-  await createScheduler({ store: intercept(memory, { editSchedule }) }).apply(nightly, {
-    transaction,
-  });
-  expect(seen).toEqual([transaction]);
 });
 
 describe("what a route may pass on", () => {

@@ -1,5 +1,4 @@
 import { interruptedJobsContract } from "../contracts/interrupted-jobs.ts";
-import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
+import { sqliteStore } from "../support/internal-stores.ts";
 
-interruptedJobsContract("memory", memoryStore);
 interruptedJobsContract("SQLite", (now) => sqliteStore(":memory:", { now }));

@@ -58,6 +58,7 @@ it.each(["succeeds", "fails"])(
     broken.add("keepJobs");
     // The deadline passes while the other process has the Job.
     await first.enqueue({ work: "a", id: "one", attemptDeadlineSeconds: 1 });
+    await waitUntil(() => attempts.length > 0);
     const fresh = async ({ attempt }: { attempt: number }) => {
       attempts.push(attempt);
       await sleep(900);

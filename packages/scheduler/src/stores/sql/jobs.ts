@@ -87,7 +87,6 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver, waker: Wake
   return {
     exchange,
     ends,
-    canReserve: true,
     async saveJobs(all) {
       let written: readonly JobKey[] = [];
       for (const writes of splitWrites(all)) {

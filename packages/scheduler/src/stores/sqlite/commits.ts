@@ -62,7 +62,7 @@ export interface Commits {
 }
 
 /** Group commit: all writes requested since the last commit share one transaction and one fsync. */
-export function groupCommits(file: Contended): Commits {
+export function groupCommits(file: Contended, pause: () => Promise<void> = yieldToIo): Commits {
   let writes: Write[] = [];
   let reads: Read[] = [];
   let running: Promise<void> | undefined;
@@ -119,14 +119,14 @@ export function groupCommits(file: Contended): Commits {
       const since = written.since ?? read.since;
       // Yield first, so that resolved callers do not resume in the middle of the next transaction.
       if (since !== undefined) await waitForLock(retryMs(since));
-      else await (isQuiet ? sleep(RETRY_MS.max) : yieldToIo());
+      else await (isQuiet ? sleep(RETRY_MS.max) : pause());
     }
     running = undefined;
   };
   const enqueue = <Body, T>(items: Item<Body>[], body: Body): Promise<T> => {
     const result = new Promise<T>((resolve, reject) => {
       items.push({ body, since: performance.now(), resolve, reject });
-      running ??= yieldToIo().then(runAll);
+      running ??= pause().then(runAll);
     });
     const forget = () => pending.delete(result);
     pending.add(result);

@@ -164,7 +164,6 @@ function pickOperations(
   }
   return {
     members: handlers,
-    canReserve: true,
     workers: async () =>
       (await send(CLAIM.workers, [now])).map(
         (row) => ({ ...row, works: JSON.parse(row.works as string) }) as WorkerRecord,

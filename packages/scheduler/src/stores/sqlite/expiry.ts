@@ -118,7 +118,7 @@ const LOAD = `select ${JOB_COLUMNS} from ${JOBS}`;
  * They also delete the Jobs' data and dependency edges, and record each Job's final status for its
  * dependents and in the ledger.
  */
-const DELETE = [
+export const DELETE = [
   `delete from mesh_job_data where rowid in (
     select d.rowid from ${JOBS}
     cross join mesh_job_data d on d.namespace = j.namespace and d.id = j.id)`,
@@ -135,16 +135,18 @@ const DELETE = [
       cross join mesh_dependencies o on o.namespace = j.namespace and o.after_id = j.id
       where o.state in ('new', 'watched'))`,
 
-  `update mesh_ledger as l
-    set final_status = r.status, final_exit_code = r.exit_code
-    from (
+  // Without `materialized`, SQLite would read the whole ledger for each page.
+  `with r as materialized (
       select j.schedule_uid, j.status, json_extract(j.run, '$.origin') as origin,
         coalesce(json_extract(j.run, '$.scheduledAt'),
           json_extract(j.history, '$.job.createdAt'), j.created_at) as last_at,
         case when j.ended_at is null
           then json_extract(j.history, '$.job.lastExitCode') else 0 end as exit_code
       from ${JOBS}
-      where j.schedule_uid is not null) r
+      where j.schedule_uid is not null)
+    update mesh_ledger as l
+    set final_status = r.status, final_exit_code = r.exit_code
+    from r
     where l.schedule_uid = r.schedule_uid and l.last_at = r.last_at and l.origin = r.origin`,
 
   "delete from mesh_jobs where rowid in (select value from json_each($1))",

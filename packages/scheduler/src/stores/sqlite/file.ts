@@ -23,6 +23,8 @@ export interface OpenMode {
   readonly lock: LockMode;
   /** Whether opening may create or migrate the tables. If false, opening writes nothing. */
   readonly mayMigrate: boolean;
+  /** Resolves when the next group of statements may run; by default after pending I/O. */
+  readonly pause?: (() => Promise<void>) | undefined;
 }
 
 /** The lock, connection and commit queue that all stores of a process share for one file. */
@@ -53,7 +55,7 @@ export interface OpenFile {
  * The global key of the open files. Raise its number when `OpenFile` or the schema changes, because
  * another release in the same process must not share them.
  */
-const REGISTRY = /* @__PURE__ */ Symbol.for("@mesh/scheduler/sqlite-files/4");
+const REGISTRY = /* @__PURE__ */ Symbol.for("@mesh/scheduler/sqlite-files/5");
 /** How often an idle store checks its lock and its log. */
 const CHECK_MS = 1_000;
 const FIND_CLAIMED = `select 1 from mesh_jobs where lease_expires_at > 0
@@ -91,21 +93,22 @@ export function openFile(
     announceWait: lock.touch,
     hasWaiter: lock.wasTouched,
   };
-  const commits = groupCommits(contended);
+  const commits = groupCommits(contended, mode.pause);
   const prepareTables = (): void => {
     const { database } = guarded.writable();
     const finish = (): void => freeClaimed(database, lock);
     if (mode.mayMigrate) migrateSqlite(database, path, { isAlone: lock.isAlone, finish });
     else checkMigrated(database, path);
   };
-  const timer = realTimers.setInterval(() => {
+  const check = (): void => {
     try {
       if (commits.isIdle()) contended.connection();
     } catch {
       // The next call meets the same error and reports it.
     }
-  }, CHECK_MS);
-  timer.unref();
+  };
+  // A timer would keep a database in memory from being collected, which a test never closes.
+  const timer = path === IN_MEMORY ? undefined : realTimers.setInterval(check, CHECK_MS).unref();
   const close = (): void => {
     if (openFiles().get(path) === file) openFiles().delete(path);
     realTimers.clearInterval(timer);

@@ -8,6 +8,7 @@ import { jobStatements } from "../../../src/stores/sql/job-statements.ts";
 import { listStatements } from "../../../src/stores/sql/lists.ts";
 import { wakeStatements } from "../../../src/stores/sql/wakes.ts";
 import { CLAIM, pickStatements } from "../../../src/stores/sqlite/claim-statements.ts";
+import { DELETE } from "../../../src/stores/sqlite/expiry.ts";
 import { prepare } from "../../../src/stores/sqlite/statement.ts";
 import { sqliteStore } from "../../support/internal-stores.ts";
 
@@ -89,6 +90,10 @@ it.each(Object.entries(wakeStatements(dialect)))("%s scans no Job or entry", (_,
   expect(scans.filter((step) => !step.includes("mesh_jobs_awaited"))).toEqual([]);
 });
 
+it.each(DELETE.map((text, i) => [i, text] as const))("deletion %i scans no table", (_, text) => {
+  expect(planOf(text)).not.toMatch(/SCAN (mesh_\w+|[a-q])\b/);
+});
+
 it("progress seeks the data of each Job", () => {
   expect(planOf(statements.progress)).toMatch(/SEARCH mesh_job_data .*\(namespace=\? AND id=\?/);
 });
@@ -120,7 +125,7 @@ it.each([
   const rows = { columns: [], items: [item] };
   const values = { promote: ["q", 5000, 2], stalledGroups: [rows, 5000] }[name as string];
   const given = values ?? [rows];
-  prepare(database, text, given)(given);
+  prepare(database, text)(given);
   database.close();
   expect(visits).toBeGreaterThan(0);
   expect(visits).toBeLessThan(20);
