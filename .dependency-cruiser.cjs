@@ -70,7 +70,7 @@ const layers = {
     ".",
     "control-plane",
     "service",
-    "http",
+    "dashboard",
     "api",
     "manage monitor",
     "inspect",

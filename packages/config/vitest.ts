@@ -53,8 +53,8 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
   scheduler: [
     "docs/recipes",
     "docs/readme",
-    "http/document",
-    "http/outage",
+    "dashboard/document",
+    "dashboard/outage",
     "simulator",
     "simulator-rotation",
     "simulator-seeds",

@@ -23,6 +23,8 @@ export type { BackfillQuery, RunsQuery, ScheduleCalls } from "./api/schedules.ts
 export type { MessageCalls, SendOptions, Sent } from "./api/send.ts";
 export type { SyncCalls, Synced, SyncOptions } from "./api/sync.ts";
 export type { FinishedJob, WaitCalls, WaitOptions } from "./api/wait-for.ts";
+export { toExpress } from "./dashboard/handler.ts";
+export type { Authorize, Permission } from "./dashboard/routes.ts";
 export type { CallError, CallErrorCode, StoreErrorCode } from "./errors/errors.ts";
 export {
   ChildFailedError,
@@ -34,8 +36,6 @@ export {
 } from "./errors/errors.ts";
 export { RateLimitError } from "./handlers/execution/rate-limit.ts";
 export { RetryAfterError } from "./handlers/execution/retry-after.ts";
-export { toExpress } from "./http/handler.ts";
-export type { Authorize, Permission } from "./http/routes.ts";
 export type { JobsFilter } from "./inspect/filter.ts";
 export type { JobCounts, JobsPage, JobsQuery } from "./inspect/list.ts";
 export type { JobDetails, JobReports, RunView, ScheduleView } from "./inspect/views.ts";

@@ -1,10 +1,16 @@
 import type { Attention } from "@mesh/views";
 import { type ScheduleCalls, scheduleCalls } from "../api/schedules.ts";
-import { liveStreams, pageFile } from "../http/handler.ts";
-import type { ApiRequest } from "../http/messages.ts";
-import { LIST_ROUTES } from "../http/queue-routes.ts";
-import { type ApiParts, handleApi, type Permission, ROUTES, type Route } from "../http/routes.ts";
-import { attentionOf } from "../inspect/attention.ts";
+import { attentionOf } from "../dashboard/attention.ts";
+import { liveStreams, pageFile } from "../dashboard/handler.ts";
+import type { ApiRequest } from "../dashboard/messages.ts";
+import { LIST_ROUTES } from "../dashboard/queue-routes.ts";
+import {
+  type ApiParts,
+  handleApi,
+  type Permission,
+  ROUTES,
+  type Route,
+} from "../dashboard/routes.ts";
 import type { Naming } from "../inspect/job-page.ts";
 import type { Runtime } from "../runtime/context.ts";
 

@@ -2,7 +2,7 @@ import type { FlowLimits } from "@mesh/concurrency";
 import type { ZoneSource } from "@mesh/cron";
 import { type Check, listOf, mapOf, numberFrom, wholeNumber } from "@mesh/input";
 import type { Handlers } from "../api/jobs.ts";
-import type { Authorize } from "../http/routes.ts";
+import type { Authorize } from "../dashboard/routes.ts";
 import type { SchedulerEvent } from "../model/events.ts";
 import type { Middleware } from "../model/handler.ts";
 import type { WorkByName } from "../model/handler-context.ts";

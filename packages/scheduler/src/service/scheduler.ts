@@ -8,6 +8,7 @@ import { scheduleCalls } from "../api/schedules.ts";
 import { type SendOptions, sender } from "../api/send.ts";
 import { syncCalls } from "../api/sync.ts";
 import { jobWaiter } from "../api/wait-for.ts";
+import { serviceHandler } from "../dashboard/service.ts";
 import { definitionsOf } from "../handlers/definitions.ts";
 import { sharedInserts } from "../jobs/insert.ts";
 import { createCanceller } from "../manage/canceller.ts";
@@ -24,7 +25,6 @@ import {
   withinGrace,
   workerOptions,
 } from "./background.ts";
-import { serviceHandler } from "./dashboard.ts";
 import { dueRunner } from "./due-runner.ts";
 import type { SchedulerOptions, StopOptions } from "./options.ts";
 import { checkOptions, checkRunDue, checkStart, drainMsOf } from "./options.ts";

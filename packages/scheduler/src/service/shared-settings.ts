@@ -3,19 +3,14 @@
 
 import type { Instant } from "@mesh/input";
 import { isStoreError } from "../errors/errors.ts";
-import { withoutShown } from "../inspect/mask.ts";
 import { raisedPeriods, SHARE_MS } from "../jobs/keep-days.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import type { KeepDays } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { SharedSetting } from "../stores/settings.ts";
-import type { InternalStore } from "../stores/store.ts";
+import { REDACT_SETTING, type SharedSetting } from "../stores/settings.ts";
 
-const REDACT = "redact";
 /** A hidden field stays hidden, because its Jobs can outlast every process that named it. */
 const NEVER = Number.MAX_SAFE_INTEGER;
-/** How long a dashboard caches the fields that other processes hide. */
-const CACHE_MS = 1_000;
 
 /** The settings that a process with these options stores at `now`. */
 export function settingsOf(
@@ -24,7 +19,7 @@ export function settingsOf(
   now: Instant,
 ): readonly SharedSetting[] {
   const hidden = redact.filter((field) => !field.startsWith("!"));
-  const fields = hidden.map((value) => ({ name: REDACT, value, expiresAt: NEVER }));
+  const fields = hidden.map((value) => ({ name: REDACT_SETTING, value, expiresAt: NEVER }));
   return [...fields, ...raisedPeriods(days, now)];
 }
 
@@ -49,25 +44,5 @@ export function settingsRenewer({
     if (Math.abs(now - renewedAt) < SHARE_MS) return undefined;
     renewedAt = now;
     return inNeutralContext(() => opened.then(save).catch(onError));
-  };
-}
-
-/**
- * Returns a function that lists the entries of `redact` for a dashboard: its own, and the stored
- * ones that it does not show with `!`. The store must be open.
- */
-export function redactReader(
-  store: InternalStore,
-  own: readonly string[],
-): () => Promise<readonly string[]> {
-  let fields = own;
-  let readAt = -Infinity;
-  return async () => {
-    if (Math.abs(store.now() - readAt) < CACHE_MS) return fields;
-    const settings = await store.settings.list();
-    const stored = settings.filter(({ name }) => name === REDACT).map(({ value }) => value);
-    fields = [...new Set([...own, ...withoutShown(stored, own)])];
-    readAt = store.now();
-    return fields;
   };
 }

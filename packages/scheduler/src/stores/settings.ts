@@ -14,3 +14,6 @@ export interface SettingStore {
   /** Adds the settings, or renews those that exist. */
   save(settings: readonly SharedSetting[]): Promise<void>;
 }
+
+/** The name of the setting whose values are the fields that dashboards hide. */
+export const REDACT_SETTING = "redact";

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { attentionOf, stripsOf } from "../../src/inspect/attention.ts";
+import { attentionOf, stripsOf } from "../../src/dashboard/attention.ts";
 import { clearCache } from "../../src/inspect/cache.ts";
 import { jobPage, PLAIN } from "../../src/inspect/job-page.ts";
 import { jobRows } from "../../src/inspect/list.ts";

@@ -1,4 +1,5 @@
 import { describe, expect, it, onTestFinished } from "vitest";
+import { attentionOf } from "../../src/dashboard/attention.ts";
 import {
   createScheduler,
   type HandlerContext,
@@ -6,7 +7,6 @@ import {
   PermanentError,
   type SchedulerEvent,
 } from "../../src/index.ts";
-import { attentionOf } from "../../src/inspect/attention.ts";
 import { PLAIN } from "../../src/inspect/job-page.ts";
 import type { JobRecord } from "../../src/model/records.ts";
 import { NO_TIMEOUT } from "../../src/model/waits.ts";

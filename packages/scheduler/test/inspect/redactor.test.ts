@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
+import { createRedactor } from "../../src/dashboard/redactor.ts";
 import { createScheduler } from "../../src/index.ts";
-import { createRedactor } from "../../src/inspect/redactor.ts";
 import { memoryStore } from "../support/internal-stores.ts";
 
 const X = "[redacted]";

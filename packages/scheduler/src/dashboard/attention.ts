@@ -1,6 +1,19 @@
 import type { Instant } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
 import type { Attention, Mark, Strips } from "@mesh/views";
+import { cached } from "../inspect/cache.ts";
+import { type DependentsOf, readDependents } from "../inspect/dependents.ts";
+import { isoText, type Naming, PLAIN } from "../inspect/job-page.ts";
+import { caughtUpTest, mergedTest } from "../inspect/merged-occurrences.ts";
+import {
+  FAILURE_WINDOW_MS,
+  type Failure,
+  type FailureGroup,
+  findOpenFailures,
+} from "../inspect/open-failures.ts";
+import { OVERDUE_REASON, overdueMarks, overdueOf } from "../inspect/overdue.ts";
+import { loadMissedSpecs, ownExitCode, specOf, summaryOf, whyNotRun } from "../inspect/views.ts";
+import { asWoken } from "../inspect/woken.ts";
 import { RECHECK_MS } from "../jobs/blocked-runs.ts";
 import { lastErrorOf, withoutKey } from "../jobs/error-pattern.ts";
 import { sumOf } from "../model/collections.ts";
@@ -21,22 +34,9 @@ import type { Runtime } from "../runtime/context.ts";
 import { blockingOverrun, describeOverrun } from "../schedules/overrun.ts";
 import type { Buckets, ListedRun, RunCount } from "../stores/listing.ts";
 import type { InternalStore } from "../stores/store.ts";
-import { cached } from "./cache.ts";
-import { type DependentsOf, readDependents } from "./dependents.ts";
 import { countFilled, findFilledMarks, readFilledTimes } from "./filled-gaps.ts";
-import { isoText, type Naming, PLAIN } from "./job-page.ts";
-import { caughtUpTest, mergedTest } from "./merged-occurrences.ts";
-import {
-  FAILURE_WINDOW_MS,
-  type Failure,
-  type FailureGroup,
-  findOpenFailures,
-} from "./open-failures.ts";
-import { OVERDUE_REASON, overdueMarks, overdueOf } from "./overdue.ts";
 import { findRefusedJobs } from "./refused-jobs.ts";
 import { awaitedRunOf, findBacklogs, occurrencesOf } from "./schedule-page.ts";
-import { loadMissedSpecs, ownExitCode, specOf, summaryOf, whyNotRun } from "./views.ts";
-import { asWoken } from "./woken.ts";
 
 // The dashboard's "Needs attention" list and timeline, which no method of a scheduler returns.
 

@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { createRedactor } from "../../src/dashboard/redactor.ts";
+import { redactedStore } from "../../src/dashboard/service.ts";
 import type { HandlerContext } from "../../src/index.ts";
-import { createRedactor } from "../../src/inspect/redactor.ts";
-import { redactedStore } from "../../src/service/dashboard.ts";
 import { dashboardCredentialsContract } from "../contracts/dashboard-credentials.ts";
 import { serviceOn } from "../support/dashboard.ts";
 import { memoryStore, sqliteStore } from "../support/internal-stores.ts";

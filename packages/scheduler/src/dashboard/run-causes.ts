@@ -5,12 +5,12 @@ import { type ActiveRun, type Decision, parseEvidence, replayDecision } from "@m
 import { occurrenceName, secondsSuffix } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import type { RunCause } from "@mesh/views";
+import { isoText, linksTo } from "../inspect/job-page.ts";
+import { summaryOf, unlessInvalid } from "../inspect/views.ts";
 import { isBlocked } from "../model/phase.ts";
 import type { LedgerRecord, ScheduleRecord } from "../model/records.ts";
 import type { ListedRun } from "../stores/listing.ts";
 import type { InternalStore } from "../stores/store.ts";
-import { isoText, linksTo } from "./job-page.ts";
-import { summaryOf, unlessInvalid } from "./views.ts";
 
 interface Cause extends Omit<RunCause, "namespace"> {
   /** The decision held this run's occurrence, which a later one may have left without a run. */

@@ -14,26 +14,21 @@ import {
   LIST_FIELDS,
 } from "../inspect/filter.ts";
 import { type Naming, readQueueJob } from "../inspect/job-page.ts";
-import {
-  MAX_ERRORS_READ,
-  readFailureGroups,
-  readJobList,
-  readTotals,
-} from "../inspect/list-page.ts";
 import { type BulkFilter, type BulkVerb, bulkStep } from "../manage/bulk.ts";
-import { readRefusals } from "../manage/refusals.ts";
 import type { Forcing } from "../manage/retry.ts";
 import type { JobHandlers } from "../model/handler-context.ts";
 import { RANGES } from "../model/tally.ts";
 import { readSeries } from "../monitor/activity.ts";
 import { formatPrometheus, readGauges } from "../monitor/gauges.ts";
-import { findNearestGroup } from "../monitor/nearest-group.ts";
 import { readOverview } from "../monitor/overview.ts";
-import { readRetryGroups } from "../monitor/retries.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { anyValue, check, namespaceOf, workName } from "../validation/input.ts";
 import { checkPauseEnd, optionalInstantOf } from "../validation/instants.ts";
+import { MAX_ERRORS_READ, readFailureGroups, readJobList, readTotals } from "./list-page.ts";
 import type { Query } from "./messages.ts";
+import { findNearestGroup } from "./nearest-group.ts";
+import { readRefusals } from "./refusals.ts";
+import { readRetryGroups } from "./retries.ts";
 import {
   type ApiParts,
   empty,

@@ -4,8 +4,8 @@ import { countJobs, findJobs } from "../inspect/list.ts";
 import { resolveFilter } from "../inspect/queue-names.ts";
 import { groupKeyOf, groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import { flowOf } from "../model/job-state.ts";
+import { takeCensus } from "../monitor/census.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { takeCensus } from "./census.ts";
 
 /** How many of the newest Jobs supply names, beside the queued and the running ones. */
 const RECENT_JOBS = 200;

@@ -8,22 +8,22 @@ import {
   type ScheduleCalls,
 } from "../api/schedules.ts";
 import { rangeError, typeError } from "../errors/errors.ts";
-import { attentionOf, stripsOf } from "../inspect/attention.ts";
 import { clearCache } from "../inspect/cache.ts";
 import { isoText, jobPage, type Naming, withHoldups } from "../inspect/job-page.ts";
 import { jobRows } from "../inspect/list.ts";
-import { readHistory } from "../inspect/schedule-history.ts";
-import { readSchedulePage } from "../inspect/schedule-page.ts";
 import { loadMissedSpecs, type RunView, reasonText, runView, specOf } from "../inspect/views.ts";
 import type { ScheduleKey } from "../model/records.ts";
 import { identityOf } from "../model/schedule.ts";
-import { findUnserved } from "../monitor/unserved.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Trouble } from "../stores/listing.ts";
 import { checkOnly, namespaceOf } from "../validation/input.ts";
 import { checkPauseEnd, instantOf, optionalInstantOf } from "../validation/instants.ts";
+import { attentionOf, stripsOf } from "./attention.ts";
 import type { ApiRequest, Query } from "./messages.ts";
 import { checkEmptyBody, decodeName, queryOf, refusalOf, refuse, respond } from "./messages.ts";
+import { readHistory } from "./schedule-history.ts";
+import { readSchedulePage } from "./schedule-page.ts";
+import { findUnserved } from "./unserved.ts";
 
 export { refusalOf, refuse };
 

@@ -1,16 +1,16 @@
 import type { RetryGroup, RetryGroups } from "@mesh/views";
 import { isoText } from "../inspect/job-page.ts";
-import { MAX_GROUPS } from "../inspect/list-page.ts";
-import { countRequeued, type Requeued } from "../inspect/requeued.ts";
 import { lastErrorOf } from "../jobs/error-pattern.ts";
 import { sumOf } from "../model/collections.ts";
 import { storedState } from "../model/job-state.ts";
 import { delayOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
+import { fairShare } from "../monitor/census.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { isCutBySize } from "../stores/listing.ts";
 import type { MonitorStore } from "../stores/monitor.ts";
-import { fairShare } from "./census.ts";
+import { MAX_GROUPS } from "./list-page.ts";
+import { countRequeued, type Requeued } from "./requeued.ts";
 
 // During an outage no Job has failed yet: the errors are those of Jobs that wait for a retry.
 // Handlers share both bounds evenly, so that one with many Jobs hides no other.

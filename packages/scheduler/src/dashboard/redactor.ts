@@ -1,6 +1,8 @@
 // A secret that is hidden in one place of a Job can recur in its errors, logs and result. So can
 // those of the Jobs whose errors it has seen: its children, or the Job whose `onFailed` it is.
 
+import { type Mask, maskFactory, secretFinder } from "../inspect/mask.ts";
+import { asField } from "../inspect/step-entries.ts";
 import { storedFacts, storedState, type WorkState } from "../model/job-state.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import type { Scrub } from "../model/values.ts";
@@ -9,8 +11,6 @@ import { loadableBatches } from "../stores/batches.ts";
 import { isLargeEntry } from "../stores/job-data.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { beginningOf, largeStepReader } from "./large-steps.ts";
-import { type Mask, maskFactory, secretFinder } from "./mask.ts";
-import { asField } from "./step-entries.ts";
 
 type JsonColumns = Pick<JobRecord, "spec" | "result" | "history">;
 

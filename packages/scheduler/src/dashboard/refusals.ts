@@ -1,11 +1,11 @@
 import type { Refusals } from "@mesh/views";
+import { planRetries } from "../manage/retry.ts";
+import { sparedChildren } from "../manage/rewrite.ts";
 import { notesOf } from "../model/job-state.ts";
 import { isClaimed, isFinished, leaseExpiredAt } from "../model/phase.ts";
 import type { JobKey, JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { rerunRefusal } from "../schedules/manual-runs.ts";
-import { planRetries } from "./retry.ts";
-import { sparedChildren } from "./rewrite.ts";
 
 // The dashboard offers no action that would be refused. The checks are those of the actions.
 

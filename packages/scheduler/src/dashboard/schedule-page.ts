@@ -2,6 +2,8 @@ import { baseOf, type Interval, resumeSchedule, type ScheduleState } from "@mesh
 import { spreadOffsetMs, timesOf } from "@mesh/concurrency/internal";
 import { timetable } from "@mesh/cron";
 import type { Occurrences, SchedulePage } from "@mesh/views";
+import { isoText, linksTo } from "../inspect/job-page.ts";
+import { readableState, scheduleView, unlessInvalid } from "../inspect/views.ts";
 import { factsOf } from "../model/job-state.ts";
 import { isRequestedRun } from "../model/phase.ts";
 import type { JobRecord, ScheduleKey, ScheduleRecord } from "../model/records.ts";
@@ -9,8 +11,6 @@ import { runKeysOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { unknownSchedule } from "../schedules/edit.ts";
 import type { InternalStore } from "../stores/store.ts";
-import { isoText, linksTo } from "./job-page.ts";
-import { readableState, scheduleView, unlessInvalid } from "./views.ts";
 
 // The present state of one schedule: what has passed during its pause, and what waits for a run.
 

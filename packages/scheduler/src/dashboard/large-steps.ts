@@ -1,10 +1,10 @@
 // A step's result can have megabytes. The dashboard shows only its beginning, and searches it for
 // hidden values once, instead of for each list that has its Job.
 
+import { asField } from "../inspect/step-entries.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import { isLargeEntry, type ListedValue } from "../stores/job-data.ts";
 import type { InternalStore } from "../stores/store.ts";
-import { asField } from "./step-entries.ts";
 
 /** About how much of a large result is shown. */
 const SHOWN_CHARACTERS = 4_000;

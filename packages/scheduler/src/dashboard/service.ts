@@ -3,16 +3,19 @@ import { flowCalls } from "../api/flow.ts";
 import { manageCalls } from "../api/jobs.ts";
 import { queueCalls } from "../api/queues.ts";
 import { scheduleCalls } from "../api/schedules.ts";
-import { type PageHandler, pageHandler } from "../http/handler.ts";
-import { LIST_ROUTES, queueRoutes } from "../http/queue-routes.ts";
-import type { ApiParts } from "../http/routes.ts";
 import { PLAIN } from "../inspect/job-page.ts";
-import { createRedactor } from "../inspect/redactor.ts";
+import { withoutShown } from "../inspect/mask.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import type { Redactor, Runtime } from "../runtime/context.ts";
+import { REDACT_SETTING } from "../stores/settings.ts";
 import type { InternalStore } from "../stores/store.ts";
-import type { SchedulerOptions } from "./options.ts";
-import { redactReader } from "./shared-settings.ts";
+import { type PageHandler, pageHandler } from "./handler.ts";
+import { LIST_ROUTES, queueRoutes } from "./queue-routes.ts";
+import { createRedactor } from "./redactor.ts";
+import type { ApiParts, Authorize } from "./routes.ts";
+
+/** How long a dashboard caches the fields that other processes hide. */
+const CACHE_MS = 1_000;
 
 /** What the handler needs from its scheduler. */
 interface Service {
@@ -22,16 +25,19 @@ interface Service {
   readonly onCancelled: () => void;
 }
 
+/** The options of `createScheduler` that concern its dashboard. */
+interface DashboardOptions {
+  readonly title?: string | undefined;
+  readonly authorize?: Authorize | undefined;
+  readonly loginUrl?: string | undefined;
+  readonly redact?: readonly string[] | undefined;
+}
+
 /** The dashboard of `createScheduler`. */
 export function serviceHandler(
   { open, works, cancel, onCancelled }: Service,
   store: InternalStore,
-  {
-    title = "Mesh",
-    authorize,
-    loginUrl,
-    redact = [],
-  }: Pick<SchedulerOptions, "title" | "authorize" | "loginUrl" | "redact">,
+  { title = "Mesh", authorize, loginUrl, redact = [] }: DashboardOptions,
 ): PageHandler {
   const readFields = redactReader(store, redact);
   let current: RedactedRuntimes | undefined;
@@ -125,5 +131,25 @@ export function redactedStore(store: InternalStore, redactor: Redactor): Interna
         return found;
       },
     },
+  };
+}
+
+/**
+ * Returns a function that lists the entries of `redact` for a dashboard: its own, and the stored
+ * ones that it does not show with `!`. The store must be open.
+ */
+function redactReader(
+  store: InternalStore,
+  own: readonly string[],
+): () => Promise<readonly string[]> {
+  let fields = own;
+  let readAt = -Infinity;
+  return async () => {
+    if (Math.abs(store.now() - readAt) < CACHE_MS) return fields;
+    const settings = await store.settings.list();
+    const stored = settings.filter(({ name }) => name === REDACT_SETTING).map(({ value }) => value);
+    fields = [...new Set([...own, ...withoutShown(stored, own)])];
+    readAt = store.now();
+    return fields;
   };
 }

@@ -1,9 +1,9 @@
 import { isPersistent } from "@mesh/jobs/internal";
 import type { Attention } from "@mesh/views";
+import { isoText } from "../inspect/job-page.ts";
 import { refusalsOf } from "../model/job-state.ts";
 import type { QueuedWork } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { isoText } from "./job-page.ts";
 import { countRequeued } from "./requeued.ts";
 
 /** How many requeued Jobs are examined on either side of now. Handlers share this evenly. */

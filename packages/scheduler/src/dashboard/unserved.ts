@@ -7,11 +7,11 @@ import { findWoken } from "../inspect/woken.ts";
 import { earliest, sumOf } from "../model/collections.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
 import type { QueuedWork } from "../model/records.ts";
+import { readRecent } from "../monitor/activity.ts";
+import { findLost } from "../monitor/lost.ts";
+import { readOverview } from "../monitor/overview.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { InternalStore } from "../stores/store.ts";
-import { readRecent } from "./activity.ts";
-import { findLost } from "./lost.ts";
-import { readOverview } from "./overview.ts";
 
 /** Jobs of one handler that no running worker has. */
 interface Unserved {

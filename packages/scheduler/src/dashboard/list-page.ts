@@ -7,6 +7,28 @@ import type {
   JobTotals,
 } from "@mesh/views";
 import { excerpt } from "@mesh/views";
+import { cached } from "../inspect/cache.ts";
+import { readRelations } from "../inspect/dependents.ts";
+import {
+  type DashboardFilter,
+  formatCursor,
+  indexInJson,
+  parseQualifiedId,
+  type ResolvedFilter,
+  selectionOf,
+} from "../inspect/filter.ts";
+import {
+  delayFieldsOf,
+  isoText,
+  jobRow,
+  type Naming,
+  PLAIN,
+  readNodeHoldups,
+} from "../inspect/job-page.ts";
+import { countJobs, findJobs, NO_JOBS, sumCounts } from "../inspect/list.ts";
+import { knownRecords, resolveFilter } from "../inspect/queue-names.ts";
+import { awaitedStep } from "../inspect/step-entries.ts";
+import { asWoken } from "../inspect/woken.ts";
 import { lastErrorOf } from "../jobs/error-pattern.ts";
 import { sumOf } from "../model/collections.ts";
 import { storedState } from "../model/job-state.ts";
@@ -15,21 +37,6 @@ import type { Runtime } from "../runtime/context.ts";
 import { isInScan, type ScannedJobs } from "../stores/listing.ts";
 import { queueDirectory } from "../stores/queue-directory.ts";
 import { namespaceOf } from "../validation/input.ts";
-import { cached } from "./cache.ts";
-import { readRelations } from "./dependents.ts";
-import {
-  type DashboardFilter,
-  formatCursor,
-  indexInJson,
-  parseQualifiedId,
-  type ResolvedFilter,
-  selectionOf,
-} from "./filter.ts";
-import { delayFieldsOf, isoText, jobRow, type Naming, PLAIN, readNodeHoldups } from "./job-page.ts";
-import { countJobs, findJobs, NO_JOBS, sumCounts } from "./list.ts";
-import { knownRecords, resolveFilter } from "./queue-names.ts";
-import { awaitedStep } from "./step-entries.ts";
-import { asWoken } from "./woken.ts";
 
 // The dashboard's Job list: a page, the counts on its tabs, and the failures by error.
 

@@ -4,14 +4,8 @@ import { timetable } from "@mesh/cron";
 import { type Instant, quote } from "@mesh/input";
 import { FOREVER, type HistoryRow, type RunRow } from "@mesh/views";
 import { typeError } from "../errors/errors.ts";
-import type { LedgerRecord, Pause, ScheduleKey } from "../model/records.ts";
-import type { Runtime } from "../runtime/context.ts";
-import { MAX_RUNS } from "../schedules/manual-runs.ts";
-import { cached } from "./cache.ts";
-import { countFilled, filledTimes, MAX_FILLS } from "./filled-gaps.ts";
-import { isoText } from "./job-page.ts";
-import { readCauses } from "./run-causes.ts";
-import { findSchedule, occurrencesOf } from "./schedule-page.ts";
+import { cached } from "../inspect/cache.ts";
+import { isoText } from "../inspect/job-page.ts";
 import {
   ownExitCode,
   type RunView,
@@ -21,7 +15,13 @@ import {
   summaryOf,
   unlessInvalid,
   whyNotRun,
-} from "./views.ts";
+} from "../inspect/views.ts";
+import type { LedgerRecord, Pause, ScheduleKey } from "../model/records.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { MAX_RUNS } from "../schedules/manual-runs.ts";
+import { countFilled, filledTimes, MAX_FILLS } from "./filled-gaps.ts";
+import { readCauses } from "./run-causes.ts";
+import { findSchedule, occurrencesOf } from "./schedule-page.ts";
 
 // A page of a schedule's ledger. A row without a run is a gap: it gets the runs that caused it,
 // and says how much of it has been backfilled, and how much can be.
