@@ -34,9 +34,9 @@ export const WORKSPACE_TESTS: Readonly<Record<string, readonly string[]>> = {
   scheduler: [
     "test/by-definition",
     "test/docs/",
-    "test/http/chunked-body",
-    "test/http/document",
-    "test/http/protocols",
+    "test/dashboard/chunked-body",
+    "test/dashboard/document",
+    "test/dashboard/protocols",
     "test/jobs/work-contracts",
     "test/monitor/gauges.",
     "test/monitor/telemetry",

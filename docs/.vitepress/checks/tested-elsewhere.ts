@@ -5,7 +5,7 @@ import { root } from "../markdown.ts";
 /** Pages whose examples need PostgreSQL or a framework, and the test that executes them. */
 export const testedElsewhere: Readonly<Record<string, string>> = {
   "docs/library/bullmq.md": "packages/scheduler/system/stacks-bullmq.test.ts",
-  "docs/library/dashboard.md": "packages/scheduler/test/http/document.test.ts",
+  "docs/library/dashboard.md": "packages/scheduler/test/dashboard/document.test.ts",
   "packages/scheduler/README.md": "packages/scheduler/system/examples.test.ts",
   "docs/library/nestjs.md": "packages/nestjs/system/replicas.test.ts",
   "docs/library/nextjs.md": "packages/scheduler/system/stacks-nextjs.test.ts",

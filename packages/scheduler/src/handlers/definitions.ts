@@ -15,7 +15,7 @@ import { storablePolicy } from "../model/spec.ts";
 import type { Definitions } from "../runtime/context.ts";
 import type { HandlerRecord } from "../stores/flow.ts";
 import { isUndeclared, keepOverride, queueDirectory } from "../stores/queue-directory.ts";
-import type { InternalStore } from "../stores/store.ts";
+import type { WriteStore } from "../stores/store.ts";
 import { checkRegistration } from "../validation/handlers.ts";
 import { parseValue } from "../validation/schema.ts";
 import {
@@ -58,7 +58,7 @@ function ownOf(work: WorkByName, queues: QueueLimits): Own {
 }
 
 export function definitionsOf(
-  store: InternalStore,
+  store: WriteStore,
   work: WorkByName = {},
   middleware: readonly Middleware[] = [],
   queues: QueueLimits = {},

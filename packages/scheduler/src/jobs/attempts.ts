@@ -3,7 +3,7 @@ import { notesOf, readJob, type WorkState } from "../model/job-state.ts";
 import { isLeased } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 import { historyText, KEPT_MESSAGES } from "../model/writes.ts";
-import type { InternalStore } from "../stores/store.ts";
+import type { WriteStore } from "../stores/store.ts";
 
 // Each attempt reads and writes its Job's whole history. To keep that cost constant, older attempts
 // are archived in entries of `JobDataStore`, which are written once.
@@ -22,7 +22,7 @@ export const hasLongHistory = (job: JobRecord, state: WorkState): boolean =>
  * Archives the older attempts of a Job, and returns `write` without them in its history. It is safe
  * to repeat if `write` is lost: the entry is named after its first attempt, and is replaced.
  */
-export async function archiveAttempts(store: InternalStore, write: JobWrite): Promise<JobWrite> {
+export async function archiveAttempts(store: WriteStore, write: JobWrite): Promise<JobWrite> {
   const { before, next } = write;
   if (next?.history === undefined) return write;
   // Keep the attempts that this write adds as well, so that all writes based on one version of the
@@ -37,10 +37,7 @@ export async function archiveAttempts(store: InternalStore, write: JobWrite): Pr
 }
 
 /** All attempts of a Job, the oldest first. */
-export async function readAttempts(
-  store: InternalStore,
-  record: JobRecord,
-): Promise<readonly Task[]> {
+export async function readAttempts(store: WriteStore, record: JobRecord): Promise<readonly Task[]> {
   const { job, tasks } = readJob(record);
   if (job.archived === undefined) return tasks;
   const { count } = job.archived;

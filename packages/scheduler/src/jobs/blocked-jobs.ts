@@ -3,9 +3,9 @@ import { decideDependencies } from "@mesh/jobs/internal";
 import { factsOf, readJob } from "../model/job-state.ts";
 import { isBlocked } from "../model/phase.ts";
 import { type JobRecord, type JobWrite, keyText } from "../model/records.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { WorkerRuntime } from "../runtime/context.ts";
 import { type Edge, type EdgeState, isFinalEdge } from "../stores/job-data.ts";
-import type { InternalStore } from "../stores/store.ts";
+import type { WriteStore } from "../stores/store.ts";
 import type { Dependent, PendingWork, SpentEdge } from "../stores/wakes.ts";
 import { unblock } from "./blocked-runs.ts";
 import { endOf, type PendingEvent, sendEvents } from "./transitions.ts";
@@ -23,7 +23,7 @@ const UNMET = "dependencies";
  * Decides from its dependencies whether a blocked Job waits, starts, fails or is cancelled. A
  * dependency whose edge was deleted counts as met.
  */
-export async function decideForJob(store: InternalStore, job: JobRecord): Promise<Decision> {
+export async function decideForJob(store: WriteStore, job: JobRecord): Promise<Decision> {
   return decide(job, await store.jobData.dependencies([job]));
 }
 
@@ -35,7 +35,7 @@ const decide = (job: JobRecord, edges: readonly EdgeState[]): Decision =>
 
 /** Decides a page of the Jobs whose dependencies have ended. */
 export async function followEdges(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
 ): Promise<{ readonly hasChanged: boolean; readonly left: PendingWork }> {
   const { wakes } = runtime.store;
   const { dependents, hasChanged } = await wakes.settle(PAGE);
@@ -49,7 +49,7 @@ export async function followEdges(
  * `conflicts` has the keys of the Jobs whose end had a version conflict.
  */
 export async function decideBlocked(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
   dependents: readonly Dependent[],
 ): Promise<{
   readonly writes: readonly JobWrite[];
@@ -91,7 +91,7 @@ export async function decideBlocked(
  * of a dependency.
  */
 export async function unmetDependencies(
-  store: InternalStore,
+  store: WriteStore,
   record: JobRecord,
 ): Promise<readonly Edge[]> {
   if (factsOf(record).onDependencyFailure !== "Fail") return [];

@@ -17,7 +17,7 @@ import {
 } from "../model/records.ts";
 import { stateOf } from "../model/schedule.ts";
 import { historyText, scheduleWokenBy } from "../model/writes.ts";
-import type { InternalStore } from "../stores/store.ts";
+import type { WriteStore } from "../stores/store.ts";
 
 // A run that must wait for its turn is stored as blocked. Its schedule lists only the active runs,
 // and a store loads only the first blocked ones, so a turn costs the same however many runs wait.
@@ -141,7 +141,7 @@ export function decideBesideRequestedRun(
  * writes have ended. Schedule decisions normally do that, but none are made during a suspension.
  */
 export async function unblockDuringPause(
-  store: InternalStore,
+  store: WriteStore,
   writes: readonly JobWrite[],
 ): Promise<void> {
   const uids = new Set(writes.flatMap((write) => scheduleWokenBy(write) ?? []));

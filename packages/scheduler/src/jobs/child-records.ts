@@ -5,9 +5,9 @@ import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import { factsOf, flowOf } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { WorkerRuntime } from "../runtime/context.ts";
 import { queueDirectory } from "../stores/queue-directory.ts";
-import type { InternalStore } from "../stores/store.ts";
+import type { WriteStore } from "../stores/store.ts";
 import { checkNoOwner, possibleOwner, recordOfJob, recordsOfJobs } from "./enqueue.ts";
 import { checkStoredInput } from "./input-checks.ts";
 import { keyHolders } from "./insert.ts";
@@ -30,7 +30,7 @@ export const childIdOf = (call: string, index: number): string =>
  * The records for the children of one call. Throws for the first invalid child, naming its index.
  */
 export async function childRecords(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
   parent: JobRecord,
   { call, trace }: { readonly call: string; readonly trace: string | undefined },
   given: readonly EnqueuedJob[],
@@ -90,7 +90,7 @@ export function takenError(child: JobRecord): Error {
  * list repeats its id or unique key.
  */
 export async function isPermanentConflict(
-  store: InternalStore,
+  store: WriteStore,
   child: JobRecord,
   list: readonly JobRecord[],
 ): Promise<boolean> {
@@ -107,7 +107,7 @@ const hasSameKey = (a: JobRecord, b: JobRecord): boolean =>
  * Throws if the holder is the parent or an ancestor, because that wait would never end.
  */
 export async function describeTakenKey(
-  store: InternalStore,
+  store: WriteStore,
   parent: JobRecord,
   children: readonly JobRecord[],
 ): Promise<string | undefined> {
@@ -130,7 +130,7 @@ export async function describeTakenKey(
  * limit of its queue. Children do not inherit the group.
  */
 export async function describeEscape(
-  { store, definitions }: Runtime,
+  { store, definitions }: WorkerRuntime,
   parent: JobRecord,
   children: readonly JobRecord[],
 ): Promise<string | undefined> {

@@ -7,7 +7,7 @@ import { factsOf } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
 import { parseSpec } from "../model/spec.ts";
 import { loadableBatches } from "../stores/batches.ts";
-import type { InternalStore } from "../stores/store.ts";
+import type { WriteStore } from "../stores/store.ts";
 import type { ListMatch } from "./child-lists.ts";
 import { childIdOf } from "./child-records.ts";
 
@@ -30,7 +30,7 @@ interface Version {
  * in the first list for each Job, or else what has changed. `jobs` name their handlers.
  */
 export async function matchEdited(
-  store: InternalStore,
+  store: WriteStore,
   { parent, call }: { readonly parent: JobRecord; readonly call: string },
   jobs: readonly EnqueuedJob[],
   exact: ListMatch,
@@ -70,7 +70,7 @@ const byDetail = (a: Version, b: Version): number => b.fields.size - a.fields.si
 
 /** The wanted children of the call that still exist, in their first order. */
 async function loadVersions(
-  store: InternalStore,
+  store: WriteStore,
   parent: JobRecord,
   call: string,
   isWanted: (index: number) => boolean,

@@ -18,14 +18,14 @@ import {
   withoutNegative,
   withShortestDeadline,
 } from "../model/spec.ts";
-import type { Runtime } from "../runtime/context.ts";
-import type { InternalStore } from "../stores/store.ts";
+import type { WorkerRuntime } from "../runtime/context.ts";
+import type { WriteStore } from "../stores/store.ts";
 import { startAtOf } from "../validation/durations.ts";
 import { checkInputSize, checkJob } from "../validation/input.ts";
 
 /** Validates a Job and builds its record. Throws if the Job is invalid. */
 export function recordOfJob(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
   job: EnqueuedJob,
   namespace: string,
   uid?: string,
@@ -168,7 +168,7 @@ const isReserved = (id: string): boolean =>
  * conflicts only with a schedule that can run at such seconds.
  */
 export async function checkNoOwner(
-  store: InternalStore,
+  store: WriteStore,
   { namespace, id }: JobKey,
   transaction: unknown,
 ): Promise<void> {

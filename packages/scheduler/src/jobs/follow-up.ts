@@ -4,7 +4,7 @@ import { hookJobOf } from "../model/failure-hook.ts";
 import { factsOf, readJob, startsOf } from "../model/job-state.ts";
 import { isFinished } from "../model/phase.ts";
 import { type JobRecord, type JobWrite, keyText } from "../model/records.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { WorkerRuntime } from "../runtime/context.ts";
 
 /**
  * Whether this write finishes its Job as failed. A Job that has passed its deadline counts only
@@ -18,7 +18,7 @@ export function failsForGood(write: JobWrite | undefined): boolean {
  * If the write fails a Job whose handler has `onFailed`, adds the Job that calls the hook. The
  * caller must refresh the definitions first.
  */
-export function withFollowUp(runtime: Runtime, write: JobWrite): JobWrite {
+export function withFollowUp(runtime: WorkerRuntime, write: JobWrite): JobWrite {
   const { definitions, newId, store, retention } = runtime;
   if (!write.next || !failsForGood(write) || !definitions?.hasOnFailed(write.next.work)) {
     return write;
@@ -32,7 +32,7 @@ export function withFollowUp(runtime: Runtime, write: JobWrite): JobWrite {
  * declared their handler and its hook.
  */
 export async function storeLateHooks(
-  { store, retention }: Runtime,
+  { store, retention }: WorkerRuntime,
   failed: readonly JobRecord[],
 ): Promise<void> {
   const writes = failed.flatMap((record) => {

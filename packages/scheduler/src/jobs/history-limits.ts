@@ -9,7 +9,7 @@ import { factsOf, historyOf, type RunHistory, storedState } from "../model/job-s
 import { type JobRecord, type JobWrite, keyText, type ScheduleChange } from "../model/records.ts";
 import { removal } from "../model/writes.ts";
 import { systemClock } from "../runtime/clock.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { WorkerRuntime } from "../runtime/context.ts";
 import { type Loop, noteFailure, startLoop } from "../runtime/loop.ts";
 import { unlockedOf } from "../stores/batches.ts";
 import { isCutBySize, type OldRunFilter, outcomeOfRun } from "../stores/listing.ts";
@@ -30,7 +30,7 @@ const LAG_MS = 500;
 type Note = readonly [string, RunHistory | undefined];
 
 /** Notes the schedules whose runs these writes have ended. */
-export function noteEndedRuns(runtime: Runtime, writes: readonly JobWrite[]): Promise<void> {
+export function noteEndedRuns(runtime: WorkerRuntime, writes: readonly JobWrite[]): Promise<void> {
   const notes = writes.flatMap(({ endsRun, before }): Note[] =>
     endsRun && before.scheduleUid ? [[before.scheduleUid, factsOf(before).history]] : [],
   );
@@ -41,7 +41,10 @@ export function noteEndedRuns(runtime: Runtime, writes: readonly JobWrite[]): Pr
  * Notes the schedules whose decisions ended a run, or may follow an edit that lowered a limit. The
  * latter is skipped if the decision created a run, whose end notes the schedule.
  */
-export function noteDecided(runtime: Runtime, changes: readonly ScheduleChange[]): Promise<void> {
+export function noteDecided(
+  runtime: WorkerRuntime,
+  changes: readonly ScheduleChange[],
+): Promise<void> {
   const notes = changes.flatMap(({ record, jobs, writes = [] }): Note[] => {
     if (record.problem !== undefined || record.deletedAt !== undefined) return [];
     const state = JSON.parse(record.state);
@@ -54,7 +57,7 @@ export function noteDecided(runtime: Runtime, changes: readonly ScheduleChange[]
 }
 
 /** Starts the loop that trims the noted schedules. Its `stop` trims those that are left. */
-export function startTrimmer(runtime: Runtime): Loop {
+export function startTrimmer(runtime: WorkerRuntime): Loop {
   const { store, untrimmed } = runtime;
   /** Once the monotonic clock is at `from`, the runs that ended by `endedBy` may be deleted. */
   let lag: { readonly endedBy: Instant; readonly from: number } | undefined;
@@ -83,7 +86,7 @@ export function startTrimmer(runtime: Runtime): Loop {
 }
 
 /** Without a loop, as in a script that cancels a run, the caller waits for the pass. */
-async function addNotes(runtime: Runtime, notes: readonly Note[]): Promise<void> {
+async function addNotes(runtime: WorkerRuntime, notes: readonly Note[]): Promise<void> {
   if (notes.length === 0) return;
   const { schedules, wakers } = runtime.untrimmed;
   const wasEmpty = schedules.size === 0;
@@ -93,7 +96,7 @@ async function addNotes(runtime: Runtime, notes: readonly Note[]): Promise<void>
 }
 
 /** Trims the schedules that are noted now, including those of a page in progress. */
-async function trimAll(runtime: Runtime): Promise<void> {
+async function trimAll(runtime: WorkerRuntime): Promise<void> {
   let left = runtime.untrimmed.schedules.size;
   do {
     await trimPage(runtime);
@@ -105,7 +108,7 @@ async function trimAll(runtime: Runtime): Promise<void> {
  * Trims the schedules that were noted first, and returns the number of those that are done. One
  * with an old run that ended after `endedBy` stays noted.
  */
-function trimPage(runtime: Runtime, endedBy: Instant = Infinity): Promise<number> {
+function trimPage(runtime: WorkerRuntime, endedBy: Instant = Infinity): Promise<number> {
   const { schedules, exclusively } = runtime.untrimmed;
   return exclusively(async () => {
     const page = new Map(schedules.entries().take(PAGE));
@@ -129,7 +132,7 @@ function trimPage(runtime: Runtime, endedBy: Instant = Infinity): Promise<number
 
 /** One filter for each limit. A schedule's current limits replace those that were noted. */
 async function filtersOf(
-  { store }: Runtime,
+  { store }: WorkerRuntime,
   noted: ReadonlyMap<string, RunHistory | undefined>,
 ): Promise<readonly OldRunFilter[]> {
   const limits = new Map(noted);
@@ -161,7 +164,7 @@ function readHistory(state: string): RunHistory | undefined {
  * Returns the uids of the schedules with a run that was kept because it ended after `endedBy`.
  */
 async function deleteOldRuns(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
   filters: readonly OldRunFilter[],
   endedBy: Instant,
 ): Promise<ReadonlySet<string>> {

@@ -1,12 +1,12 @@
 import { decodeInput } from "../model/input.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { WorkerRuntime } from "../runtime/context.ts";
 
 /**
  * Validates a Job's input against its schema after a round trip through JSON, because the handler
  * gets the decoded value.
  */
 export function checkStoredInput(
-  { definitions }: Runtime,
+  { definitions }: WorkerRuntime,
   work: string,
   json: string,
   index?: number,

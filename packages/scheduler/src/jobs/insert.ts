@@ -8,9 +8,9 @@ import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { bytesOf } from "../model/sizes.ts";
 import { expiryOf, historyText, keptJobsOf, removal } from "../model/writes.ts";
 import { type Batcher, batched } from "../runtime/batcher.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { WorkerRuntime } from "../runtime/context.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
-import type { InternalStore } from "../stores/store.ts";
+import type { WriteStore } from "../stores/store.ts";
 import {
   dependencyKeys,
   edgesOf,
@@ -51,7 +51,7 @@ type Writer = Pick<FlowTransaction, "insert" | "load" | "save">;
 
 /** Batches concurrent enqueue calls that have no transaction into shared statements. */
 export interface SharedInserts {
-  insert(runtime: Runtime, newJob: JobRecord): Promise<Enqueued | Promise<Enqueued>>;
+  insert(runtime: WorkerRuntime, newJob: JobRecord): Promise<Enqueued | Promise<Enqueued>>;
   /** Resolves when the new Jobs that now wait for a statement have been sent. */
   flush(): Promise<void>;
 }
@@ -75,7 +75,7 @@ export function sharedInserts(): SharedInserts {
  * the first is stored. If an id is taken, its result can be a promise that rejects independently.
  */
 export async function insertJobs(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
   newJobs: readonly JobRecord[],
   context: InsertContext,
 ): Promise<readonly (Enqueued | Promise<Enqueued>)[]> {
@@ -113,7 +113,7 @@ function checkWorks(matches: Matches): void {
 }
 
 async function insertWithIds(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
   newJobs: readonly JobRecord[],
   { transaction, batch, isAtomic }: InsertContext,
 ): Promise<readonly (Enqueued | Promise<Enqueued>)[]> {
@@ -149,14 +149,14 @@ async function insertWithIds(
  * that, so there the store does it within the insert.
  */
 function freesIdsFirst(
-  { store }: Runtime,
+  { store }: WorkerRuntime,
   newJobs: readonly JobRecord[],
   { transaction, batch }: InsertContext,
 ): boolean {
   return batch === undefined && newJobs.length > 1 && !isSynchronous(store, transaction);
 }
 
-const isSynchronous = (store: InternalStore, transaction: unknown): boolean =>
+const isSynchronous = (store: WriteStore, transaction: unknown): boolean =>
   transaction !== undefined && store.transactions.mode === "synchronous";
 
 /** The key or id for which the insert of this Job can wait, if another transaction has it. */
@@ -188,7 +188,7 @@ function locksOf(newJobs: readonly JobRecord[]): readonly string[] {
 const hasOwnId = (job: JobRecord): boolean => factsOf(job).uid !== undefined;
 
 async function insertWithKeys(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
   tx: FlowTransaction,
   newJobs: readonly JobRecord[],
   context: InsertContext,
@@ -303,7 +303,7 @@ async function findExisting(
  * is deleted here, which frees its id.
  */
 async function byId(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
   writer: Writer,
   newJobs: readonly JobRecord[],
 ): Promise<Matches> {
@@ -319,7 +319,7 @@ async function byId(
 /**
  * Whether a finished Job has expired, both by its stored expiry and by this process's retention.
  */
-function hasExpired({ store, retention }: Runtime, job: JobRecord): boolean {
+function hasExpired({ store, retention }: WorkerRuntime, job: JobRecord): boolean {
   const now = store.now();
   if (isActive(job) || (job.deleteAt ?? Infinity) > now) return false;
   try {
@@ -427,7 +427,7 @@ function keysOf(jobs: readonly JobRecord[]): Parameters<FlowTransaction["findByK
 
 /** The unfinished Jobs that currently hold the unique keys of `records`. */
 export async function keyHolders(
-  { flow }: InternalStore,
+  { flow }: WriteStore,
   records: readonly JobRecord[],
 ): Promise<readonly JobRecord[]> {
   const keys = records.flatMap((record) => {

@@ -3,7 +3,7 @@
 
 import type { Instant } from "@mesh/input";
 import type { KeepDays } from "../model/writes.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { WorkerRuntime } from "../runtime/context.ts";
 import type { SharedSetting } from "../stores/settings.ts";
 
 const DAY_MS = 86_400_000;
@@ -16,7 +16,7 @@ type Subject = keyof typeof DEFAULT_DAYS;
 const SUBJECTS = Object.keys(DEFAULT_DAYS) as readonly Subject[];
 
 /** The retention of Jobs and of the history of schedules, with defaults for what `days` lacks. */
-export function periodsOf(days: KeepDays): Pick<Runtime, "retention" | "keep"> {
+export function periodsOf(days: KeepDays): Pick<WorkerRuntime, "retention" | "keep"> {
   const seconds = (subject: Subject): number =>
     Math.round(((days[subject] ?? DEFAULT_DAYS[subject]) * DAY_MS) / 1000);
   // Evidence is found through its ledger row.
@@ -40,7 +40,7 @@ const sharedAt = /* @__PURE__ */ new WeakMap<object, Instant>();
  * Stores this process's settings and adopts the others' periods, at most hourly. Call it before
  * deleting anything. A stored period lapses when no process has renewed it for that long.
  */
-export async function shareKeepDays(runtime: Runtime): Promise<void> {
+export async function shareKeepDays(runtime: WorkerRuntime): Promise<void> {
   const { store, ownDays, retention, keep } = runtime;
   const now = store.now();
   if (Math.abs(now - (sharedAt.get(keep) ?? -Infinity)) < SHARE_MS) return;

@@ -5,7 +5,7 @@ import { factsOf, flowOf, readJob, startTimesOf } from "../model/job-state.ts";
 import { isQueued } from "../model/phase.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import { parseSpec, type WorkSpec } from "../model/spec.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { WorkerRuntime } from "../runtime/context.ts";
 import type { JobPosition } from "../stores/listing.ts";
 import { storeLateHooks } from "./follow-up.ts";
 
@@ -16,7 +16,7 @@ import { storeLateHooks } from "./follow-up.ts";
 const PAGE = 500;
 
 /** Whether this process may have defaults to add to the Job. */
-export const awaitsDefaults = ({ definitions }: Runtime, record: JobRecord): boolean =>
+export const awaitsDefaults = ({ definitions }: WorkerRuntime, record: JobRecord): boolean =>
   definitions?.defaultsOf(record.work) !== undefined &&
   factsOf(record).awaitsDefaults !== undefined;
 
@@ -40,7 +40,7 @@ export function givenSpecOf(record: JobRecord): WorkSpec {
  * A Job whose write has a version conflict is returned as it was given.
  */
 export async function storeLateDefaults(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
   records: readonly JobRecord[],
 ): Promise<readonly JobRecord[]> {
   const filled = records.map((record) => withLateDefaults(runtime, record));
@@ -56,7 +56,7 @@ export async function storeLateDefaults(
  * pending Jobs get the default priority, and failed Jobs get their `onFailed` call.
  */
 export async function catchUpWithDefinitions(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
   works: readonly string[],
 ): Promise<void> {
   const { store, definitions } = runtime;
@@ -86,7 +86,7 @@ export async function catchUpWithDefinitions(
 }
 
 /** The next version of the record with its handler's defaults, or undefined if it needs none. */
-function withLateDefaults(runtime: Runtime, record: JobRecord): JobRecord | undefined {
+function withLateDefaults(runtime: WorkerRuntime, record: JobRecord): JobRecord | undefined {
   if (!awaitsDefaults(runtime, record)) return undefined;
   try {
     const given = givenSpecOf(record);

@@ -5,7 +5,7 @@ import { replayJob } from "../model/job-state.ts";
 import { isFinished, wakingAt } from "../model/phase.ts";
 import { type JobKey, type JobRecord, type JobWrite, keyText } from "../model/records.ts";
 import { advanceJob, expiryOf, isOver, keptJobsOf, removal } from "../model/writes.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { WorkerRuntime } from "../runtime/context.ts";
 import { heldUntil } from "../stores/waits.ts";
 import { shareKeepDays } from "./keep-days.ts";
 import { heldKeys, latestRunKeys, type RetentionProgress, sweepRetention } from "./retention.ts";
@@ -18,7 +18,7 @@ const PROBLEM_MS = 60_000;
  * reported, left out of the result, and postponed with the record that `later` returns.
  */
 export async function readJobs(
-  { store, emit }: Runtime,
+  { store, emit }: WorkerRuntime,
   records: readonly JobRecord[],
   later: (record: JobRecord, until: number) => JobRecord,
 ): Promise<readonly Pick<PendingEvent, "record" | "state">[]> {
@@ -79,7 +79,7 @@ const retentionPauseMs = (tookMs: number): number =>
   Math.min(Math.max(10 * tookMs, RETENTION_PAUSE_MS), MAX_RETENTION_PAUSE_MS);
 
 /** Applies deadlines and deletes expired Jobs. Returns when to run again. */
-export async function passTime(runtime: Runtime, lagMs = 0): Promise<number | undefined> {
+export async function passTime(runtime: WorkerRuntime, lagMs = 0): Promise<number | undefined> {
   const { store } = runtime;
   const deadlines = await passDeadlines(runtime);
   const now = store.now();
@@ -105,14 +105,17 @@ const EXEMPT_MS = 10_000;
 
 /** Applies a page of deadlines. Returns when to run again. */
 export async function applyDeadlines(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
   exemptOf?: ExemptJobs,
 ): Promise<Instant | undefined> {
   return nextDeadlineAt(runtime, await passDeadlines(runtime, exemptOf));
 }
 
 /** Deletes a page of what has expired. Returns when to run again, which may be a little late. */
-export async function applyRetention(runtime: Runtime, lagMs = 0): Promise<Instant | undefined> {
+export async function applyRetention(
+  runtime: WorkerRuntime,
+  lagMs = 0,
+): Promise<Instant | undefined> {
   const { store } = runtime;
   const beganAt = store.now();
   const retention = await passRetention(runtime, lagMs);
@@ -130,7 +133,7 @@ interface DeadlinePass {
   readonly count: number;
 }
 
-async function passDeadlines(runtime: Runtime, exemptOf?: ExemptJobs): Promise<DeadlinePass> {
+async function passDeadlines(runtime: WorkerRuntime, exemptOf?: ExemptJobs): Promise<DeadlinePass> {
   const { store } = runtime;
   const beganAt = store.now();
   const due = await store.overdueJobs(PAGE);
@@ -146,7 +149,7 @@ async function passDeadlines(runtime: Runtime, exemptOf?: ExemptJobs): Promise<D
 }
 
 async function nextDeadlineAt(
-  { store }: Runtime,
+  { store }: WorkerRuntime,
   { beganAt, count }: DeadlinePass,
 ): Promise<Instant | undefined> {
   const next = count === PAGE ? store.now() : await store.nextWakeAt("deadlines");
@@ -154,7 +157,7 @@ async function nextDeadlineAt(
   return isLocked ? store.now() + LOCKED_DEADLINE_MS : next;
 }
 
-async function passRetention(runtime: Runtime, lagMs: number): Promise<RetentionProgress> {
+async function passRetention(runtime: WorkerRuntime, lagMs: number): Promise<RetentionProgress> {
   const { store, retention, keep } = runtime;
   await shareKeepDays(runtime);
   const kept = { ...keptJobsOf(retention), keepsLatestRuns: keep.keepsLatestRuns };
@@ -166,7 +169,7 @@ async function passRetention(runtime: Runtime, lagMs: number): Promise<Retention
 }
 
 /** Applies the deadline or the expiry of each Job, or corrects its `deadlineAt` or `deleteAt`. */
-export async function wakeJobs(runtime: Runtime, due: readonly JobRecord[]): Promise<void> {
+export async function wakeJobs(runtime: WorkerRuntime, due: readonly JobRecord[]): Promise<void> {
   if (due.length === 0) return;
   const { store } = runtime;
   const now = store.now();
@@ -199,7 +202,7 @@ const UNCLAIMED_MS = 60_000;
  * that no worker has.
  */
 export function unknownWork(
-  { store, emit }: Runtime,
+  { store, emit }: WorkerRuntime,
   handlers: ReadonlyMap<string, unknown>,
 ): () => Promise<Instant> {
   const reported = new Set<string>();

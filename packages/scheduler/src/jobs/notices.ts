@@ -7,10 +7,10 @@ import { isBlocked, isReserved } from "../model/phase.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import { bytesOf } from "../model/sizes.ts";
 import { awaitsMessage, callPrefixOf, NO_CALL, waitsOf, wakeUp } from "../model/waits.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { WorkerRuntime } from "../runtime/context.ts";
 import { unlockedOf } from "../stores/batches.ts";
 import { MAX_LIST_BYTES } from "../stores/listing.ts";
-import type { InternalStore } from "../stores/store.ts";
+import type { WriteStore } from "../stores/store.ts";
 import type { ParentCall } from "../stores/waits.ts";
 import type { Dependent, JobCheck, Notice, PendingWork } from "../stores/wakes.ts";
 import { decideBlocked } from "./blocked-jobs.ts";
@@ -31,7 +31,7 @@ type StoredCheck = JobCheck & { readonly record: JobRecord };
  * unread messages. `left` is undefined if it has found none.
  */
 export async function followNotices(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
 ): Promise<{ readonly hasChanged: boolean; readonly left?: PendingWork }> {
   const { store } = runtime;
   const checks = await store.wakes.checks(PAGE);
@@ -78,14 +78,14 @@ export async function followNotices(
 }
 
 async function withEdges(
-  { jobData }: InternalStore,
+  { jobData }: WriteStore,
   jobs: readonly JobCheck[],
 ): Promise<readonly Dependent[]> {
   const edges = Map.groupBy(jobs.length > 0 ? await jobData.dependencies(jobs) : [], keyText);
   return jobs.map((job) => ({ ...job, edges: edges.get(keyText(job)) ?? [] }));
 }
 
-function reportBlocked({ store, emit }: Runtime, job: JobRecord, afterId: string): void {
+function reportBlocked({ store, emit }: WorkerRuntime, job: JobRecord, afterId: string): void {
   const { uid, after, onDependencyFailure = "Wait" } = factsOf(job);
   if (!after || !isBlocked(job) || onDependencyFailure !== "Wait") return;
   const reason = `its dependency ${afterId} failed`;
@@ -99,7 +99,7 @@ function reportBlocked({ store, emit }: Runtime, job: JobRecord, afterId: string
  * because the handler may have work to do before its next wait.
  */
 async function findReady(
-  { waits }: InternalStore,
+  { waits }: WriteStore,
   jobs: readonly Pick<StoredCheck, "record" | "unreadNames" | "mayHaveUnfinishedChildren">[],
   now: number,
 ): Promise<readonly JobRecord[]> {
@@ -125,7 +125,7 @@ const callOf = ({ namespace, id, call }: ParentCall): ParentCall => ({ namespace
 
 /** Whether a waiting Job could be woken now. */
 export async function isWaitOver(
-  store: InternalStore,
+  store: WriteStore,
   record: JobRecord,
   now: number,
 ): Promise<boolean> {
@@ -148,7 +148,7 @@ interface Orphans {
 }
 
 /** Lists reserved children last, so that a worker cannot reserve more while they are awaited. */
-async function listOrphans(store: InternalStore, parent: JobKey, spared: string): Promise<Orphans> {
+async function listOrphans(store: WriteStore, parent: JobKey, spared: string): Promise<Orphans> {
   const page = await store.waits.unfinished(parent, spared, PAGE);
   const now = store.now();
   const hasReserved = page.some((child) => isReserved(child, now));
@@ -161,7 +161,7 @@ async function listOrphans(store: InternalStore, parent: JobKey, spared: string)
  * Waits for the reservations of these children to end. Then cancels those that have started, or
  * whose worker has not responded in time. Any that were released are left to the next pass.
  */
-async function cancelReserved(runtime: Runtime, pages: readonly Orphans[]): Promise<void> {
+async function cancelReserved(runtime: WorkerRuntime, pages: readonly Orphans[]): Promise<void> {
   const keys = pages.flatMap(({ unfinished }) => unfinished);
   const current = byKeyText(await loadUnreserved(runtime.store, keys));
   for (const page of pages) {
@@ -174,7 +174,7 @@ async function cancelReserved(runtime: Runtime, pages: readonly Orphans[]): Prom
 }
 
 async function cancelOrphans(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
   { parent, spared, unfinished }: Orphans,
 ): Promise<"more" | "locked" | "done"> {
   const { store } = runtime;

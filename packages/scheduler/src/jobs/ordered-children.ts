@@ -2,7 +2,7 @@ import { rangeError } from "../errors/errors.ts";
 import { factsOf, flowOf } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
 import { NO_CALL } from "../model/waits.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { WorkerRuntime } from "../runtime/context.ts";
 import { queueDirectory } from "../stores/queue-directory.ts";
 
 // Detects deadlocks between parents and children in ordered groups. A waiting Job stays first in
@@ -16,7 +16,7 @@ const MAX_VISITS = 200;
  * Throws for a child in the same ordered group as its parent or an ancestor: it could never start.
  */
 export async function checkOrder(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
   parent: JobRecord,
   children: readonly JobRecord[],
 ): Promise<void> {
@@ -33,7 +33,7 @@ export async function checkOrder(
  * concurrent parents at least one sees the other's.
  */
 export async function checkNoCycle(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
   parent: JobRecord,
   children: readonly JobRecord[],
 ): Promise<void> {
@@ -66,7 +66,11 @@ function refusal(index: number, blocker: string): Error {
   return rangeError("conflict", `jobs[${index}]: ${cause}: give it another group or queue`);
 }
 
-async function readPlaces(runtime: Runtime, parent: JobRecord, children: readonly JobRecord[]) {
+async function readPlaces(
+  runtime: WorkerRuntime,
+  parent: JobRecord,
+  children: readonly JobRecord[],
+) {
   const { store, definitions } = runtime;
   const { flow, manage } = store;
   const mayBeOrdered = children.some(

@@ -7,7 +7,7 @@ import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import { flowOf, refusalsOf } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
 import { batched } from "../runtime/batcher.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { WorkerRuntime } from "../runtime/context.ts";
 import type { Scope } from "../stores/flow.ts";
 import type { AttemptEnding } from "./transitions.ts";
 
@@ -21,7 +21,7 @@ export interface Refusal {
 
 /** Limits per group mean that each group has its own quota, so the other groups go on. */
 export function refusalOf(
-  { definitions }: Runtime,
+  { definitions }: WorkerRuntime,
   record: JobRecord,
   { seconds, scope }: { readonly seconds: number; readonly scope: "queue" | "group" | undefined },
 ): Refusal {
@@ -39,7 +39,7 @@ export type Pauser = (refusal: Refusal) => Promise<boolean>;
  * Returns a function that stores the pause of a `RateLimitError`. Concurrent calls for one queue or
  * group share a write, with the longest pause.
  */
-export function pauserOf(runtime: Runtime): Pauser {
+export function pauserOf(runtime: WorkerRuntime): Pauser {
   const { store, emit } = runtime;
   let isFailing = false;
   const pause = async (refusal: Refusal): Promise<boolean> => {

@@ -2,7 +2,7 @@
 // end does that at once. Notifications cover writers without a worker, and polls cover crashes.
 
 import { type Cancel, systemClock } from "../runtime/clock.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { WorkerRuntime } from "../runtime/context.ts";
 import type { Loop } from "../runtime/loop.ts";
 import { type Mutex, mutex } from "../runtime/mutex.ts";
 import type { Rotation } from "../runtime/rotation.ts";
@@ -23,13 +23,16 @@ interface PassResult {
  * Serializes each scheduler's passes. A pass skips locked Jobs, so it would miss the Jobs that a
  * concurrent pass is waking.
  */
-const passes = /* @__PURE__ */ new WeakMap<Runtime, Mutex>();
+const passes = /* @__PURE__ */ new WeakMap<WorkerRuntime, Mutex>();
 
 /**
  * Wakes a page of Jobs whose wait is over, and unblocks or ends a page of Jobs whose dependencies
  * have ended. Without `expected`, it first asks the store which of the two has work.
  */
-export function resolveDependencies(runtime: Runtime, expected?: PendingWork): Promise<PassResult> {
+export function resolveDependencies(
+  runtime: WorkerRuntime,
+  expected?: PendingWork,
+): Promise<PassResult> {
   const { wakes } = runtime.store;
   return mutexOf(runtime)(async () => {
     let work = expected ?? (await wakes.pending());
@@ -52,7 +55,7 @@ export function resolveDependencies(runtime: Runtime, expected?: PendingWork): P
  * Follows the notices until none is left, or for `MAX_NOTICE_PASSES` if other workers keep adding
  * them. Returns whether that may have woken or cancelled a Job.
  */
-export function followAllNotices(runtime: Runtime): Promise<boolean> {
+export function followAllNotices(runtime: WorkerRuntime): Promise<boolean> {
   return mutexOf(runtime)(async () => {
     for (let count = 0; count < MAX_NOTICE_PASSES; count += 1) {
       const { hasChanged, left } = await followNotices(runtime);
@@ -62,7 +65,7 @@ export function followAllNotices(runtime: Runtime): Promise<boolean> {
   });
 }
 
-function mutexOf(runtime: Runtime): Mutex {
+function mutexOf(runtime: WorkerRuntime): Mutex {
   const exclusively = passes.get(runtime) ?? mutex();
   passes.set(runtime, exclusively);
   return exclusively;
@@ -85,7 +88,7 @@ export interface Resolver extends Loop {
  * become due.
  */
 export function startResolver(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
   { rotation, onProgress }: { readonly rotation: Rotation; readonly onProgress?: () => void },
 ): Resolver {
   const { now, wakes } = runtime.store;

@@ -8,9 +8,9 @@ import { isKept, readJob } from "../model/job-state.ts";
 import { isFinished } from "../model/phase.ts";
 import { type JobRecord, type JobWrite, keyText } from "../model/records.ts";
 import { expiryOf, keepSecondsOf, keptJobsOf, type Retention } from "../model/writes.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { WorkerRuntime } from "../runtime/context.ts";
 import { loadableBatches, unlockedOf } from "../stores/batches.ts";
-import type { InternalStore } from "../stores/store.ts";
+import type { WriteStore } from "../stores/store.ts";
 import type { SweepPage, SweepPosition } from "../stores/sweeps.ts";
 
 /** The most Jobs that one pass of the retention sweep examines. */
@@ -27,14 +27,14 @@ const RESTART_MS = 24 * 3_600_000;
 /** Whether pages are left, another process is doing the same work, or nothing is left. */
 export type RetentionProgress = "more" | "busy" | "done";
 
-const sweptAt = new WeakMap<Runtime, Instant>();
+const sweptAt = new WeakMap<WorkerRuntime, Instant>();
 
 /**
  * Applies the current retention settings to one page of Jobs that were stored with a later expiry,
  * and prunes the history of schedules, including those that get no decisions, such as suspended
  * ones.
  */
-export async function sweepRetention(runtime: Runtime): Promise<RetentionProgress> {
+export async function sweepRetention(runtime: WorkerRuntime): Promise<RetentionProgress> {
   const { store, keep, retention } = runtime;
   const now = store.now();
   const periods = [...Object.values(keptJobsOf(retention)), keep.ledgerMs, keep.evidenceMs];
@@ -73,7 +73,7 @@ export async function sweepRetention(runtime: Runtime): Promise<RetentionProgres
 
 /** The keys of those Jobs whose parent or dependent may still read their outcome. */
 export async function heldKeys(
-  store: InternalStore,
+  store: WriteStore,
   jobs: readonly JobRecord[],
 ): Promise<ReadonlySet<string>> {
   return new Set(jobs.length > 0 ? (await store.waits.held(jobs)).map(keyText) : []);
@@ -84,7 +84,7 @@ export async function heldKeys(
  * user asked to keep.
  */
 export async function latestRunKeys(
-  { store, keep }: Runtime,
+  { store, keep }: WorkerRuntime,
   jobs: readonly JobRecord[],
 ): Promise<ReadonlySet<string>> {
   const mayBeKept = (job: JobRecord): boolean => job.scheduleUid !== undefined || isKept(job);
@@ -96,7 +96,7 @@ const digestOf = (value: unknown): string =>
   createHash("sha256").update(JSON.stringify(value)).digest("base64url").slice(0, 22);
 
 async function shortenExpiries(
-  { store, retention }: Runtime,
+  { store, retention }: WorkerRuntime,
   { jobs, hasMore }: SweepPage,
 ): Promise<RetentionProgress> {
   const own = jobs.filter(({ work }) => retention.mayShorten?.(work) !== false);

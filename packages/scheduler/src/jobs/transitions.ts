@@ -24,9 +24,9 @@ import {
   withNotes,
   withResult,
 } from "../model/writes.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { WorkerRuntime } from "../runtime/context.ts";
 import { isEncodingError, unstorableOutcome } from "../stores/encoding-errors.ts";
-import type { InternalStore } from "../stores/store.ts";
+import type { WriteStore } from "../stores/store.ts";
 import { archiveAttempts, hasLongHistory } from "./attempts.ts";
 import { unblockDuringPause } from "./blocked-runs.ts";
 import { failsForGood, withFollowUp } from "./follow-up.ts";
@@ -66,7 +66,7 @@ export interface Sent {
  * and with `skipsConflicts` for one that has changed.
  */
 export async function sendEvents(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
   sendings: readonly PendingEvent[],
   options?: { readonly skipsConflicts: boolean },
 ): Promise<readonly (Sent | undefined)[]> {
@@ -140,7 +140,7 @@ function asFailed(events: readonly PendingEvent[], cause: unknown): readonly Pen
 }
 
 /** Deletes the dependency edges of Jobs that have ended while they were blocked. */
-async function forgetEdges(store: InternalStore, writes: readonly JobWrite[]): Promise<void> {
+async function forgetEdges(store: WriteStore, writes: readonly JobWrite[]): Promise<void> {
   const edges = await store.jobData.dependencies(writes.map(({ before }) => before));
   await store.wakes.commit({ edges });
 }
@@ -151,7 +151,7 @@ async function forgetEdges(store: InternalStore, writes: readonly JobWrite[]): P
  * one write.
  */
 export function prepareEvent(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
   pending: PendingEvent,
 ): { readonly write: JobWrite; publish(): void } | undefined {
   if (pending.record.scheduleUid !== undefined) return undefined;
@@ -209,7 +209,7 @@ function retriesRun({ items, transitions, write }: Advanced): boolean {
 
 /** Cancels, in the same write, each run that would be retried after its schedule's removal. */
 async function withoutRetriesOfRemoved(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
   jobs: readonly Advanced[],
 ): Promise<Advanced[]> {
   const { store, retention } = runtime;
@@ -230,7 +230,7 @@ async function withoutRetriesOfRemoved(
 }
 
 /** Adds the Job that calls `onFailed` to each write that needs it. */
-async function withHooks(runtime: Runtime, jobs: readonly Advanced[]): Promise<Advanced[]> {
+async function withHooks(runtime: WorkerRuntime, jobs: readonly Advanced[]): Promise<Advanced[]> {
   const failing = jobs.flatMap(({ write }) => (write && failsForGood(write) ? write.before : []));
   await runtime.definitions?.refresh(failing.map(({ work }) => work));
   return jobs.map((job) => ({ ...job, write: job.write && withFollowUp(runtime, job.write) }));
@@ -241,14 +241,14 @@ function needsArchive({ items }: Advanced): boolean {
   return hasLongHistory(record, state);
 }
 
-async function archive(store: InternalStore, job: Advanced): Promise<Advanced> {
+async function archive(store: WriteStore, job: Advanced): Promise<Advanced> {
   if (job.write === undefined || !needsArchive(job)) return job;
   return { ...job, write: await archiveAttempts(store, job.write) };
 }
 
 /** Emits the events of stored transitions, and fills in their results. */
 function publish(
-  { emit }: Runtime,
+  { emit }: WorkerRuntime,
   { items, transitions, write }: Advanced,
   results: (Sent | undefined)[],
   at: Instant,
@@ -288,7 +288,7 @@ const isSameEnd = (a: JobRecord, b: JobRecord): boolean =>
  * Reloads the Jobs of events that had a version conflict, and returns the events to apply again.
  */
 async function reload(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
   conflicts: readonly Item[],
   results: (Sent | undefined)[],
 ): Promise<readonly Item[]> {
@@ -339,7 +339,7 @@ const RESERVATION_POLLS_MS = [5, 10, 20, 40, 80, 160, 320, 365];
  * running although it is stored as pending.
  */
 export async function loadUnreserved(
-  store: InternalStore,
+  store: WriteStore,
   keys: readonly JobKey[],
   transaction?: unknown,
 ): Promise<readonly JobRecord[]> {

@@ -7,7 +7,7 @@ import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { jobEvent } from "../model/events.ts";
 import { factsOf, storedState } from "../model/job-state.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { WorkerRuntime } from "../runtime/context.ts";
 import type { JobWithMail } from "../stores/waits.ts";
 
 const MAX_LISTED_NAMES = 10;
@@ -17,7 +17,7 @@ const MAX_LISTED_NAMES = 10;
  * Returns the keys of the Jobs that could not be watched, and must be checked again.
  */
 export async function followUnread(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
   jobs: readonly JobWithMail[],
 ): Promise<readonly string[]> {
   const unwatched: JobRecord[] = [];
@@ -31,7 +31,7 @@ export async function followUnread(
   return unwatched.map(keyText).filter((key) => !watched.has(key));
 }
 
-async function reportUnread({ store, emit }: Runtime, job: JobRecord): Promise<void> {
+async function reportUnread({ store, emit }: WorkerRuntime, job: JobRecord): Promise<void> {
   const mailbox = store.mailbox;
   const unread = await mailbox.unread(job);
   if (unread.length === 0) return;

@@ -18,13 +18,22 @@ import type { ServedQueue } from "../stores/exchange.ts";
 import type { Declared, HandlerRecord } from "../stores/flow.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
 import type { SharedSetting } from "../stores/settings.ts";
-import type { InternalStore } from "../stores/store.ts";
+import type { InternalStore, WriteStore } from "../stores/store.ts";
 import type { EventListener } from "./listener.ts";
 import type { Mutex } from "./mutex.ts";
 
 /** What all parts of a scheduler share. */
-export interface Runtime {
+export interface Runtime extends WorkerRuntime {
   readonly store: InternalStore;
+  /** Present for requests to a dashboard that hides fields. */
+  readonly redactor?: Redactor | undefined;
+  /** How many bounded reads a page of `jobs` may take; by default, as many as fill it. */
+  readonly maxPageReads?: number | undefined;
+}
+
+/** The part of it that runs Jobs, whose store has no reads for lists or charts. */
+export interface WorkerRuntime {
+  readonly store: WriteStore;
   /** Where time zones are looked up; the data of the JavaScript engine if absent. */
   readonly zones?: ZoneSource | undefined;
   /** Absent in a control plane, whose Jobs have no handlers. */
@@ -48,10 +57,6 @@ export interface Runtime {
   readonly failing: Set<unknown>;
   readonly untrimmed: Untrimmed;
   readonly recorder?: Recorder | undefined;
-  /** Present for requests to a dashboard that hides fields. */
-  readonly redactor?: Redactor | undefined;
-  /** How many bounded reads a page of `jobs` may take; by default, as many as fill it. */
-  readonly maxPageReads?: number | undefined;
   /** Present where OpenTelemetry is installed. */
   readonly telemetry?: Telemetry | undefined;
 }

@@ -3,7 +3,7 @@ import { isStoreError } from "../errors/errors.ts";
 import { withError } from "../model/events.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { type Cancel, type Clock, systemClock } from "./clock.ts";
-import type { Runtime } from "./context.ts";
+import type { WorkerRuntime } from "./context.ts";
 
 /** A repeated pass, never run twice at a time. */
 export interface Loop {
@@ -19,7 +19,7 @@ const RETRY_MS = 1_000;
 
 /** Runs `pass` at once, when woken, and at the instant that the last pass returned. */
 export function startLoop(
-  runtime: Pick<Runtime, "store" | "emit" | "failing">,
+  runtime: Pick<WorkerRuntime, "store" | "emit" | "failing">,
   pass: () => Promise<Instant | undefined>,
   clock: Clock = systemClock,
   idleMs = IDLE_MS,
@@ -73,7 +73,7 @@ export function startLoop(
   };
 }
 
-type Reporter = Pick<Runtime, "store" | "emit" | "failing">;
+type Reporter = Pick<WorkerRuntime, "store" | "emit" | "failing">;
 
 /** The causes reported in the current outage, by the set of its failing passes. */
 const reportedCodes = new WeakMap<Reporter["failing"], Set<string>>();

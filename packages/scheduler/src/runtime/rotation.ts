@@ -9,7 +9,7 @@ import { createHash } from "node:crypto";
 import type { Instant } from "@mesh/input";
 import { emitter, type PeerChannel } from "../stores/notifications.ts";
 import { type Cancel, type Clock, waitAtMost } from "./clock.ts";
-import type { Runtime } from "./context.ts";
+import type { WorkerRuntime } from "./context.ts";
 import { type Loop, startLoop } from "./loop.ts";
 
 /** One member polls in each slot. A dead one doubles the gap, which must stay under two seconds. */
@@ -70,7 +70,7 @@ interface RotationOptions {
 /** `join` also asks the members to announce themselves. */
 type Announcement = "join" | "available" | "unavailable";
 
-export function startRotation(runtime: Runtime, options: RotationOptions): Rotation {
+export function startRotation(runtime: WorkerRuntime, options: RotationOptions): Rotation {
   const { id, clock, channel } = options;
   const { now } = runtime.store;
   /** When each member was last heard, on the monotonic clock. */

@@ -3,13 +3,13 @@
 import { MAX_INPUT_BYTES } from "../model/input.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import { MAX_LIST_BYTES } from "./listing.ts";
-import type { InternalStore } from "./store.ts";
+import type { WriteStore } from "./store.ts";
 
 /**
  * Filters out the Jobs that an open transaction has locked, so background work never waits on one.
  */
 export async function unlockedOf(
-  store: InternalStore,
+  store: WriteStore,
   jobs: readonly JobRecord[],
 ): Promise<readonly JobRecord[]> {
   if (jobs.length === 0) return jobs;
@@ -22,7 +22,7 @@ export async function unlockedOf(
  * `maxItems`, the items of one Job stay in one batch.
  */
 export async function loadableBatches<T extends JobKey>(
-  store: InternalStore,
+  store: WriteStore,
   items: readonly T[],
   maxItems = items.length,
 ): Promise<readonly (readonly T[])[]> {

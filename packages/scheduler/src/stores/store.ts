@@ -51,15 +51,17 @@ export interface Store {
 export const internalOf = (store: Store): InternalStore => store as InternalStore;
 
 /**
- * The durable storage of Jobs and schedules. Methods for Jobs take many at once, and need no round
- * trip for each. A call that rejects has changed nothing, or everything if the connection broke
- * after the commit; but a very large batch of writes is committed in parts. Locks are taken in one
- * order: schedules by uid, then Jobs by key.
+ * The writes of a store, and the reads that decide them: all that a worker sees. Methods for Jobs
+ * take many at once, and need no round trip for each.
+ *
+ * A call that rejects has changed nothing, or everything if the connection broke after the commit;
+ * but a very large batch of writes is committed in parts. Locks are taken in one order:
+ * schedules by uid, then Jobs by key.
  */
-export interface InternalStore extends Store {
+export interface WriteStore extends Store {
+  readonly monitor: Pick<MonitorStore, "addRollups">;
   readonly flow: FlowStore;
-  readonly manage: ManageStore;
-  readonly monitor: MonitorStore;
+  readonly manage: Pick<ManageStore, "scan">;
   readonly jobData: JobDataStore;
   readonly waits: WaitStore;
   readonly mailbox: Mailbox;
@@ -156,19 +158,6 @@ export interface InternalStore extends Store {
   pruneHistory(keep: KeptRecords, limit: number): Promise<boolean>;
   /** Lists the handler names that have queued Jobs. A store may leave out those in `except`. */
   queuedWorks(except?: readonly string[]): Promise<readonly QueuedWork[]>;
-  /** Lists the Jobs that match the filter, the newest first. */
-  listJobs(filter: JobFilter): Promise<readonly JobRecord[]>;
-  /**
-   * The schedules and handlers that have a failed Job created at or after `since`, the most recent
-   * first. It examines at most `limit` of these groups.
-   */
-  failureGroups(since: Instant, limit: number): Promise<readonly IndexedFailureGroup[]>;
-  /** Up to `limit` failed Jobs before each cursor, newest first. Their attempts may be omitted. */
-  failuresOfGroups(
-    cursors: readonly (IndexedFailureGroup & Pick<JobRecord, "createdAt" | "id">)[],
-    since: Instant,
-    limit: number,
-  ): Promise<readonly JobRecord[]>;
 
   /**
    * Locks due schedules and stores the changes that `decide` returns, in one transaction. It also
@@ -207,18 +196,11 @@ export interface InternalStore extends Store {
   setPause(pause: Pause | undefined): Promise<void>;
   /** Returns the active pause. */
   pause(): Promise<Pause | undefined>;
-  /** Returns the latest pause, active or not, with its actual start and end. */
-  lastPause(): Promise<Pause | undefined>;
 
   /** Makes due the schedules and Jobs that would wait too long because the clock was set back. */
   wakeAhead(): Promise<void>;
 
   listSchedules(filter: ScheduleFilter): Promise<readonly ScheduleRecord[]>;
-  /**
-   * The schedules whose wake time had come by `until`, the earliest first. A store may omit those
-   * that are removed or suspended, have a problem, or wait for a run.
-   */
-  dueSchedules(until: Instant, limit: number): Promise<readonly DueSchedule[]>;
   /** The schedules with these uids, except removed ones. */
   loadSchedules(uids: readonly string[]): Promise<readonly ScheduleRecord[]>;
   /**
@@ -226,6 +208,32 @@ export interface InternalStore extends Store {
    * time and id. Runs that a worker still has are omitted.
    */
   listOldRuns(filters: readonly OldRunFilter[], limit: number): Promise<readonly JobRecord[]>;
+}
+
+/** The durable storage of Jobs and schedules, with the reads for lists, charts and `why`. */
+export interface InternalStore extends WriteStore {
+  readonly manage: ManageStore;
+  readonly monitor: MonitorStore;
+  /** Lists the Jobs that match the filter, the newest first. */
+  listJobs(filter: JobFilter): Promise<readonly JobRecord[]>;
+  /**
+   * The schedules and handlers that have a failed Job created at or after `since`, the most recent
+   * first. It examines at most `limit` of these groups.
+   */
+  failureGroups(since: Instant, limit: number): Promise<readonly IndexedFailureGroup[]>;
+  /** Up to `limit` failed Jobs before each cursor, newest first. Their attempts may be omitted. */
+  failuresOfGroups(
+    cursors: readonly (IndexedFailureGroup & Pick<JobRecord, "createdAt" | "id">)[],
+    since: Instant,
+    limit: number,
+  ): Promise<readonly JobRecord[]>;
+  /** Returns the latest pause, active or not, with its actual start and end. */
+  lastPause(): Promise<Pause | undefined>;
+  /**
+   * The schedules whose wake time had come by `until`, the earliest first. A store may omit those
+   * that are removed or suspended, have a problem, or wait for a run.
+   */
+  dueSchedules(until: Instant, limit: number): Promise<readonly DueSchedule[]>;
   /**
    * The ledger rows of successful runs. The result has at least the rows of these occurrences, and
    * each schedule's latest success after them that is not a rerun or a backfill.

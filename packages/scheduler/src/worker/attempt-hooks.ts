@@ -11,7 +11,7 @@ import { inNeutralContext } from "../model/neutral-context.ts";
 import type { JobRecord } from "../model/records.ts";
 import { parseStoredValue } from "../model/values.ts";
 import { advanceJob } from "../model/writes.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { WorkerRuntime } from "../runtime/context.ts";
 import { attemptResultOf } from "./report.ts";
 import type { ActiveExecution } from "./state.ts";
 
@@ -20,7 +20,7 @@ import type { ActiveExecution } from "./state.ts";
 
 /** Calls `onError` if storing this ending will fail the attempt. */
 export function callOnError(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
   execution: ActiveExecution,
   ending: AttemptEnding,
 ): Promise<void> | undefined {
@@ -52,14 +52,18 @@ function wrap(cause: unknown, message: string | undefined): Error {
 }
 
 /** The Job as it would be if this ending were stored now. */
-export function recordAfter(runtime: Runtime, record: JobRecord, ending: AttemptEnding): JobRecord {
+export function recordAfter(
+  runtime: WorkerRuntime,
+  record: JobRecord,
+  ending: AttemptEnding,
+): JobRecord {
   const { state, event } = endOf({ record }, ending, runtime.store.now());
   return advanceJob(record, state, event, runtime.retention).write?.next ?? record;
 }
 
 /** Calls `onSucceeded` if the attempt was stored as a success. */
 export function callOnSucceeded(
-  runtime: Runtime,
+  runtime: WorkerRuntime,
   { record, stored }: ActiveExecution,
 ): Promise<void> | undefined {
   if (stored?.status !== "succeeded") return undefined;
@@ -80,7 +84,7 @@ function describe(record: JobRecord): EndedAttempt {
 }
 
 function guarded(
-  { emit, store }: Runtime,
+  { emit, store }: WorkerRuntime,
   record: JobRecord,
   hook: string,
   body: () => Promise<void>,

@@ -3,7 +3,7 @@ import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
 import { decideOwnership } from "../handlers/declarations.ts";
 import { catchUpWithDefinitions } from "../jobs/late-defaults.ts";
-import type { OwnedNames, Runtime } from "../runtime/context.ts";
+import type { OwnedNames, WorkerRuntime } from "../runtime/context.ts";
 import type { WorkerState } from "./state.ts";
 
 // Keeps a worker's listing (its entry in `workers()`) alive, and stores the limits and defaults
@@ -27,7 +27,7 @@ export interface Presence {
 
 type Listed = Pick<WorkerState, "id" | "startedAt" | "works" | "concurrency" | "leaseMs">;
 
-export function presenceOf(runtime: Runtime, worker: Listed): Presence {
+export function presenceOf(runtime: WorkerRuntime, worker: Listed): Presence {
   const { store } = runtime;
   const { now } = store;
   const save = async (validMs: number, prunes = true): Promise<void> => {
@@ -46,7 +46,7 @@ export function presenceOf(runtime: Runtime, worker: Listed): Presence {
  * older worker that sees the new limits also sees their owner. Returns a function that removes the
  * entry, in case the worker does not start after all.
  */
-export async function enlist(runtime: Runtime, self: Listed): Promise<Presence["leave"]> {
+export async function enlist(runtime: WorkerRuntime, self: Listed): Promise<Presence["leave"]> {
   const { store, definitions, emit } = runtime;
   if (self.works.length === 0) return async () => undefined;
   const { leave } = presenceOf(runtime, self);
@@ -71,7 +71,7 @@ export async function enlist(runtime: Runtime, self: Listed): Promise<Presence["
  * Stores the limits and defaults of a worker's handlers, and applies them to existing Jobs where
  * needed. This must precede the worker's first claim.
  */
-export async function declareHandlers(runtime: Runtime, self: Listed): Promise<void> {
+export async function declareHandlers(runtime: WorkerRuntime, self: Listed): Promise<void> {
   await catchUpWithDefinitions(runtime, self.works);
   await runtime.definitions?.declare(runtime.emit, (names) =>
     readOwnership(runtime, self, { names, isStarting: true }),
@@ -83,7 +83,7 @@ export async function declareHandlers(runtime: Runtime, self: Listed): Promise<v
  * precedence. It costs one read while nothing differs. The task returns when to run again: at the
  * next heartbeat, or earlier if the entry of a worker with precedence expires.
  */
-export function reconciler(runtime: Runtime, self: Listed): () => Promise<Instant> {
+export function reconciler(runtime: WorkerRuntime, self: Listed): () => Promise<Instant> {
   const { store, definitions, emit } = runtime;
   let ranAt = performance.now();
   return async () => {
@@ -104,7 +104,7 @@ export function reconciler(runtime: Runtime, self: Listed): () => Promise<Instan
 
 /** Finds the handlers and queues among `names` whose limits and defaults this worker may store. */
 async function readOwnership(
-  { store, definitions }: Runtime,
+  { store, definitions }: WorkerRuntime,
   self: Listed,
   { names, isStarting }: { readonly names: readonly string[]; readonly isStarting: boolean },
 ): Promise<OwnedNames & { readonly until: Instant }> {
@@ -125,7 +125,7 @@ async function readOwnership(
 }
 
 async function saveListing(
-  { store, definitions }: Runtime,
+  { store, definitions }: WorkerRuntime,
   { id, startedAt, works, concurrency }: Listed,
   seenAt: Instant,
   validMs: number,

@@ -13,10 +13,10 @@ import {
   spanOf,
 } from "../model/tally.ts";
 import { waitAtMost } from "../runtime/clock.ts";
-import type { Recorder, Runtime } from "../runtime/context.ts";
+import type { Recorder, WorkerRuntime } from "../runtime/context.ts";
 import type { Loop } from "../runtime/loop.ts";
 import { type Rollup, rollupKey } from "../stores/monitor.ts";
-import type { InternalStore } from "../stores/store.ts";
+import type { WriteStore } from "../stores/store.ts";
 
 const FLUSH_MS = 5_000;
 /** The longest that a shutdown waits for the last write of the dashboard's chart data. */
@@ -34,7 +34,7 @@ interface Minute {
   readonly tally: Tally;
 }
 
-export function createRecorder(store: InternalStore): Recorder {
+export function createRecorder(store: WriteStore): Recorder {
   /** The per-minute statistics that are not stored yet, by handler. */
   const unstored = new Map<string, Minute[]>();
   const tallyAt = (work: string, instant: Instant): Tally => {
@@ -73,7 +73,12 @@ export function createRecorder(store: InternalStore): Recorder {
 }
 
 /** Stores the recorded chart data periodically, and once more on `stop`. */
-export function startFlushing({ recorder, store, emit, failing }: Runtime): Pick<Loop, "stop"> {
+export function startFlushing({
+  recorder,
+  store,
+  emit,
+  failing,
+}: WorkerRuntime): Pick<Loop, "stop"> {
   if (recorder === undefined) return { stop: async () => undefined };
   let hasWarned = false;
   let flushing: Promise<void> | undefined;

@@ -22,7 +22,7 @@ import { placeOf } from "../model/waits.ts";
 import { withoutClaim } from "../model/writes.ts";
 import { batched } from "../runtime/batcher.ts";
 import { sleep } from "../runtime/clock.ts";
-import type { AttemptResult, Runtime } from "../runtime/context.ts";
+import type { AttemptResult, WorkerRuntime } from "../runtime/context.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
 import { unlockedOf } from "../stores/batches.ts";
 import { isSimpleUpdate } from "../stores/exchange.ts";
@@ -40,7 +40,7 @@ const LOCKED_MS = 10_000;
  * once with `locked`. Otherwise the whole batch would wait for the lock, and the leases of its
  * other Jobs could expire.
  */
-export function eventSender(runtime: Runtime): WorkerState["send"] {
+export function eventSender(runtime: WorkerRuntime): WorkerState["send"] {
   const send = batched(async (events: readonly PendingEvent[]) => {
     const records = events.map(({ record }) => record);
     const unlocked = new Set(await unlockedOf(runtime.store, records));

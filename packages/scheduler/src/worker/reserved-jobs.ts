@@ -8,7 +8,7 @@ import { byKeyText, type JobRecord, type JobWrite, keyText } from "../model/reco
 import { parseSpec } from "../model/spec.ts";
 import { withNotes } from "../model/writes.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
-import type { InternalStore } from "../stores/store.ts";
+import type { WriteStore } from "../stores/store.ts";
 import type { WorkerState } from "./state.ts";
 
 // Decides whether a reserved or claimed Job may start, and builds the records to start or release
@@ -88,7 +88,7 @@ export function releaseOf({ record }: Pick<ReservedJob, "record">): JobWrite {
  * of this reservation, so that the retry of its parent need not wait for a result.
  */
 export async function releaseUnstarted(
-  store: InternalStore,
+  store: WriteStore,
   jobs: readonly Pick<ReservedJob, "record">[],
 ): Promise<void> {
   const saved = byKeyText(await store.saveJobs(jobs.map(releaseOf)));

@@ -1,5 +1,5 @@
 import { sumOf } from "../model/collections.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { WorkerRuntime } from "../runtime/context.ts";
 import { type Mutex, mutex } from "../runtime/mutex.ts";
 import type { Scope } from "../stores/flow.ts";
 import type { WorkerState } from "./state.ts";
@@ -15,7 +15,7 @@ interface Siblings {
   readonly pausing: Set<Scope>;
 }
 
-const byRuntime = new WeakMap<Runtime, Siblings>();
+const byRuntime = new WeakMap<WorkerRuntime, Siblings>();
 
 /** The state shared by all workers of the same scheduler. Each worker adds and removes itself. */
 export function siblingsOf({ runtime }: WorkerState): Siblings {

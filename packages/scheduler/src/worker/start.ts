@@ -9,7 +9,7 @@ import { readJob } from "../model/job-state.ts";
 import { isActive } from "../model/phase.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { withoutClaim } from "../model/writes.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { WorkerRuntime } from "../runtime/context.ts";
 import { startExecution } from "./executions.ts";
 import { isPausedSince } from "./pauses.ts";
 import { releaseClaims } from "./report.ts";
@@ -114,7 +114,7 @@ async function undoClaims(
  * Ends the attempts of claimed Jobs that were cancelled or timed out before their handlers started.
  * Such a Job would otherwise keep its lease.
  */
-async function endStopping(runtime: Runtime, claimed: readonly JobRecord[]): Promise<void> {
+async function endStopping(runtime: WorkerRuntime, claimed: readonly JobRecord[]): Promise<void> {
   const known = byKeyText(claimed);
   const stopping = (await runtime.store.loadJobs(claimed)).filter((record) => {
     const own = known.get(keyText(record)) as JobRecord;

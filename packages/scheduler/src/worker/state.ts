@@ -5,7 +5,7 @@ import type { AttemptEnding, PendingEvent, Sent } from "../jobs/transitions.ts";
 import type { Handler } from "../model/handler.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 import type { Cancel, Clock } from "../runtime/clock.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { WorkerRuntime } from "../runtime/context.ts";
 import type { Scope } from "../stores/flow.ts";
 import type { Pace } from "./pace.ts";
 import type { Queue, Queues } from "./queues.ts";
@@ -119,7 +119,7 @@ export interface PauseMark {
 
 /** What the parts of a worker share. Its times are on the monotonic clock. */
 export interface WorkerState extends WorkerOptions, Supervisor {
-  readonly runtime: Runtime;
+  readonly runtime: WorkerRuntime;
   works: readonly string[];
   /** The calls of `onSucceeded` that have not settled. */
   readonly successHooks: Set<Promise<void>>;

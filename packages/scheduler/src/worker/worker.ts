@@ -2,7 +2,7 @@ import type { Instant } from "@mesh/input";
 import { pauserOf } from "../jobs/rate-limits.ts";
 import { batched } from "../runtime/batcher.ts";
 import { every, sleep, waitAtMost } from "../runtime/clock.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { WorkerRuntime } from "../runtime/context.ts";
 import { startLoop } from "../runtime/loop.ts";
 import { mutex } from "../runtime/mutex.ts";
 import { type Rotation, startRotation } from "../runtime/rotation.ts";
@@ -71,7 +71,7 @@ export interface Worker {
   stop(drainMs: number): Promise<void>;
 }
 
-export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
+export function startWorker(runtime: WorkerRuntime, options: WorkerOptions): Worker {
   const { clock } = options;
   const servedQueues = (works: readonly string[]): readonly ServedQueue[] =>
     runtime.definitions?.servedQueues(works) ?? works.map((name) => ({ name }));

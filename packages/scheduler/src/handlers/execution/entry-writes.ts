@@ -3,12 +3,12 @@
 
 import { batched } from "../../runtime/batcher.ts";
 import type { EntryWrite, JobDataStore } from "../../stores/job-data.ts";
-import type { InternalStore } from "../../stores/store.ts";
+import type { WriteStore } from "../../stores/store.ts";
 import type { Execution } from "./execution.ts";
 
 type EntryWriter = Pick<JobDataStore, "writeStep" | "writeReport">;
 
-const writers = /* @__PURE__ */ new WeakMap<InternalStore, EntryWriter>();
+const writers = /* @__PURE__ */ new WeakMap<WriteStore, EntryWriter>();
 
 /** The store's methods with these names, in batches. Each resolves once its write is committed. */
 export function entryWriterOf({ runtime: { store } }: Execution): EntryWriter {

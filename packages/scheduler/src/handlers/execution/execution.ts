@@ -10,7 +10,7 @@ import type { JobNotes } from "../../model/job-notes.ts";
 import { readJob, type WorkState } from "../../model/job-state.ts";
 import type { JobRecord, JobWrite } from "../../model/records.ts";
 import type { WorkSpec } from "../../model/spec.ts";
-import type { Runtime } from "../../runtime/context.ts";
+import type { WorkerRuntime } from "../../runtime/context.ts";
 import type { RateLimit } from "./rate-limit.ts";
 
 /**
@@ -27,7 +27,7 @@ export type Stage = "running" | "failing" | "awaitingHook" | "awaitingSuccessor"
 
 /** One invocation of a handler. The worker creates it, with all fields, in `startExecution`. */
 export interface Execution {
-  readonly runtime: Runtime;
+  readonly runtime: WorkerRuntime;
   readonly worker: Supervisor;
   /** The worker replaces the record when the Job changes. */
   record: JobRecord;
