@@ -37,7 +37,7 @@ async function buildAgent(release: string, folder: string): Promise<string> {
   const hashes = join(folder, "hashes.mjs");
   writeFileSync(hashes, HASHES);
   const toSource = ({ path }: { path: string }) => {
-    if (path.startsWith("@noble/hashes/")) return { path: hashes };
+    if (/^@noble\/hashes\/\w+$/.test(path)) return { path: hashes };
     const [, name, entry = "index"] = path.split("/");
     const source = join(folder, `packages/${name}/src/${entry}.ts`);
     return existsSync(source) ? { path: source } : undefined;
@@ -55,12 +55,12 @@ async function buildAgent(release: string, folder: string): Promise<string> {
   return outfile;
 }
 
-onEngine("an agent of 0.5.0", () => {
+onEngine("an agent of 0.6.0", () => {
   it.each(["docker", "raw-exec"])("works on %s, and hands over its Jobs", async (kind) => {
     const folder = await temporaryFolder("released-agent");
     onTestFinished(() => removeFolder(folder));
     chmodSync(folder, 0o755);
-    const released = await buildAgent("5172e100", folder);
+    const released = await buildAgent("404e81f9", folder);
     const world = await startWorld(services);
     onTestFinished(world.stop);
     const { client, image } = world;
@@ -109,11 +109,11 @@ onEngine("an agent of 0.5.0", () => {
   });
 });
 
-onEngine("an agent of 0.4.0", () => {
+onEngine("an agent of 0.5.0", () => {
   it("logs its refusal, and its node's Job succeeds after its upgrade", async () => {
     const folder = await temporaryFolder("released-agent");
     onTestFinished(() => removeFolder(folder));
-    const released = await buildAgent("6ccc9d0e", folder);
+    const released = await buildAgent("5172e100", folder);
     const chosen = `${released}.chosen.js`;
     const world = await startWorld(services);
     onTestFinished(world.stop);

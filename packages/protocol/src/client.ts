@@ -118,8 +118,7 @@ export interface MeshClient extends DashboardCalls {
   cronJobs(namespace: string): Promise<readonly CronJobView[]>;
   cronJob(namespace: string, name: string): Promise<CronJobView>;
   activeRuns(namespace: string, name: string): Promise<ActiveRunsView>;
-  /** An older server returns nothing. */
-  deleteCronJob(namespace: string, name: string): Promise<Deletion | undefined>;
+  deleteCronJob(namespace: string, name: string): Promise<Deletion>;
   suspendCronJob(namespace: string, name: string): Promise<CronJobView>;
   resumeCronJob(
     namespace: string,

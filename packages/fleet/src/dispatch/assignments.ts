@@ -9,7 +9,7 @@ import { demandOf, nameOf, specOfRecord } from "../model/job-spec.ts";
 import { originOf } from "../model/job-views.ts";
 import { limitsOf } from "../model/quantities.ts";
 import { earliestDeadline } from "../nodes/deadlines.ts";
-import { sparesTasks, successorsOf } from "../nodes/replacement.ts";
+import { successorsOf } from "../nodes/replacement.ts";
 import { isRestored } from "../nodes/restored-jobs.ts";
 import { useClaims } from "../resources/claims.ts";
 import { readSecrets } from "../resources/secrets.ts";
@@ -17,7 +17,7 @@ import { readSecrets } from "../resources/secrets.ts";
 /** Builds the assignments for these Jobs. A Job whose secret is missing fails to start. */
 export async function assignmentsOf(
   fleet: Fleet,
-  { name: node, protocol }: NodeRecord,
+  { name: node }: NodeRecord,
   jobs: readonly StoredJob[],
 ): Promise<readonly TaskAssignment[]> {
   const read = await fleet.scheduler.assignments.readStates(jobs);
@@ -28,7 +28,7 @@ export async function assignmentsOf(
       (spec.secrets ?? []).map(({ name }) => ({ namespace, name })),
     ),
   );
-  const successors = sparesTasks({ protocol }) ? await successorsOf(fleet, node, read) : undefined;
+  const successors = await successorsOf(fleet, node, read);
   const assignments: TaskAssignment[] = [];
   for (const { record, state, spec } of wanted) {
     // A task that runs needs nothing more, and its agent would stop it if it were not listed.
@@ -55,7 +55,7 @@ export async function assignmentsOf(
     assignments.push({
       ...identityOf(record, state),
       disconnectToleranceSeconds: spec.disconnectToleranceSeconds,
-      ...(successors && successors.get(record) !== "otherNode" && { isIrreplaceable: true }),
+      ...(successors.get(record) !== "otherNode" && { isIrreplaceable: true }),
       ...((isLate || mayHaveRun) && { isLate: true }),
       ...(isDeadlineNear && { isDeadlineNear }),
       work: containerOf(record, spec, { secrets, variables, existingClaims: existing }),

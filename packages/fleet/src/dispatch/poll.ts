@@ -6,7 +6,7 @@ import { requireOwnAgent } from "../nodes/agents.ts";
 import { resumeLostTasks } from "../nodes/lost-tasks.ts";
 import { compareWithAgent } from "../nodes/modules.ts";
 import { declarationOf, requireNode, takesTasks, updateNode } from "../nodes/registry.ts";
-import { knownNodes, sparesTasks } from "../nodes/replacement.ts";
+import { knownNodes } from "../nodes/replacement.ts";
 import { stepSecretsOf } from "../nodes/step-secrets.ts";
 import { assignmentsOf } from "./assignments.ts";
 
@@ -64,7 +64,7 @@ async function fullResponse(
   { generation }: PollRequest,
 ): Promise<PollAnswer> {
   // The version is read first, so that the tasks reflect every node that it stands for.
-  const nodesVersion = sparesTasks(node) ? (await knownNodes(fleet)).version : undefined;
+  const { version: nodesVersion } = await knownNodes(fleet);
   const placed = await fleet.scheduler.assignments.list(node.name);
   const inOrder = [...placed].sort((a, b) => a.createdAt - b.createdAt || (a.id < b.id ? -1 : 1));
   const tasks = await assignmentsOf(fleet, node, inOrder);

@@ -5,7 +5,7 @@ import type { Fleet, Leases } from "../model/fleet.ts";
 import { specOfRecord } from "../model/job-spec.ts";
 import { type AssignedJob, deadlinesUntil, earliestDeadline } from "./deadlines.ts";
 import { nodeEvent } from "./registry.ts";
-import { sparesTasks, successorsOf } from "./replacement.ts";
+import { successorsOf } from "./replacement.ts";
 import { consideringRestore } from "./restored-jobs.ts";
 
 interface WatchedNode {
@@ -16,7 +16,6 @@ interface WatchedNode {
   /** What its last heartbeat was granted. The agent uses that, whatever is configured here. */
   readonly leaseMs: number | null;
   readonly toleranceMs: number | null;
-  readonly protocol: number;
   readonly nodesVersion: number | null;
 }
 
@@ -90,7 +89,7 @@ export function createLeases(fleet: Fleet, elapsed: () => number, onNewNode: () 
 /** All nodes, except lost ones without tasks. */
 async function watchedNodes({ database, scheduler }: Fleet): Promise<readonly WatchedNode[]> {
   const text = `select name, seen_at as "seenAt", silent_ms as "silentMs", lease_ms as "leaseMs",
-      tolerance_ms as "toleranceMs", protocol, nodes_version as "nodesVersion",
+      tolerance_ms as "toleranceMs", nodes_version as "nodesVersion",
       is_lost and not is_ready as "isLost"
     from ${database.table("nodes")}`;
   const rows = await database.exec(text, []);
@@ -156,8 +155,7 @@ async function failExpiredTasks(
   );
   const leftMsOf = ({ record }: AssignedJob): number => toleranceOf(record, toleranceMs) - silentMs;
   const expired = placed.filter((job) => leftMsOf(job) <= 0);
-  const asked = sparesTasks(node) ? expired : [];
-  const successors = await successorsOf(fleet, node.name, asked, node.nodesVersion ?? 0);
+  const successors = await successorsOf(fleet, node.name, expired, node.nodesVersion ?? 0);
   await scheduler.jobs.transition(
     expired.flatMap((job) => {
       const successor = successors.get(job.record);

@@ -9,7 +9,7 @@ import { nameOf } from "../model/job-spec.ts";
 import { jobEvent } from "../model/job-views.ts";
 import { loadJobs, stateOf } from "../resources/job-lookup.ts";
 import { findNode, nodeEvent } from "./registry.ts";
-import { sparesTasks, successorsOf } from "./replacement.ts";
+import { successorsOf } from "./replacement.ts";
 
 /** Resumes the Jobs that failed as lost although these tasks went on. Returns the tasks' ids. */
 export async function resumeLostTasks(
@@ -45,7 +45,7 @@ export async function requireStopped(fleet: Fleet, record: StoredJob): Promise<v
   const state = stateOf(record);
   const { nodeId = "", failureReason } = state?.tasks.at(-1) ?? {};
   const node = failureReason === "nodeLost" ? await findNode(fleet, nodeId) : undefined;
-  if (state === undefined || node === undefined || node.isReady || !sparesTasks(node)) return;
+  if (state === undefined || node === undefined || node.isReady) return;
   if ((await successorsOf(fleet, nodeId, [{ record, state }])).get(record) !== "none") return;
   const message = `Job ${nameOf(record)} may still be running on the lost node ${nodeId}`;
   const help = `wait for the node, or if it is gone, run mesh node remove ${nodeId} first`;

@@ -1,9 +1,9 @@
 import { Refusal } from "../errors/api-error.ts";
 
-/** The oldest protocol version that the server speaks, which is that of release 0.5.0. */
-const OLDEST_PROTOCOL = 7;
+/** The oldest protocol version that the server speaks, which is that of release 0.6.0. */
+const OLDEST_PROTOCOL = 8;
 
-const CAUSE = "the agent is older than 0.5.0";
+const CAUSE = "the agent is older than 0.6.0";
 
 /** Why the node of an outdated agent is unhealthy. */
 export const OUTDATED_REASON = `${CAUSE}, so the server refuses it; upgrade the agent`;

@@ -17,9 +17,6 @@ import { statesOf } from "./states.ts";
 /** Where the work that follows a lost task could start. */
 export type Successor = "none" | "sameNode" | "otherNode";
 
-/** Whether the node's agent lets an irreplaceable task run through an outage. */
-export const sparesTasks = ({ protocol }: Pick<NodeRecord, "protocol">): boolean => protocol >= 8;
-
 /**
  * The successor of each Job's task. With `knownVersion`, a node counts only if the agent's copy of
  * the task reflects it, because the agent may otherwise let the task run.

@@ -47,7 +47,7 @@ async function keepTrying(bench: Bench, seconds: number, more: Partial<RegisterR
 }
 
 describe("an outdated agent", () => {
-  it.each([undefined, 2, 6])("of protocol %s cannot register a node", async (protocol) => {
+  it.each([undefined, 2, 7])("of protocol %s cannot register a node", async (protocol) => {
     const bench = await startBench();
     await keepTrying(bench, 10, { protocol });
     expect(await bench.mesh.nodes()).toEqual([]);

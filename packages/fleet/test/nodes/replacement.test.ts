@@ -70,16 +70,6 @@ describe("an agent keeps a task in an outage (S4)", () => {
     await mesh.deleteCronJob("default", "s");
     expect(await a.tasks()).toMatchObject([{ isIrreplaceable: true }]);
   });
-
-  it("unless it is of 0.5.0, whose task is lost after the tolerance", async () => {
-    const { mesh, a, advance, state } = await running(RETRY, []);
-    await mesh.register({ ...nodeRequest("a", { host: "a" }), protocol: 7 });
-    const answer = await mesh.poll({ node: "a" });
-    expect(JSON.stringify(answer)).not.toMatch(/isIrreplaceable|nodesVersion/);
-    await a.beat();
-    await advance(300 * SECOND);
-    expect((await state()).tasks).toMatchObject([{ failureReason: "nodeLost" }, {}]);
-  });
 });
 
 describe("a task whose successor could run only on its lost node (S4)", () => {

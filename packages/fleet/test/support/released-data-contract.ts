@@ -107,9 +107,9 @@ export function releasedDataContract(
   const isSince050 = hasJob(MARKED_JOB.name);
   const isSince060 = hasJob("informed");
 
-  it("sends the same tasks, but only to an agent of 0.5.0 or later", async () => {
+  it("sends the same tasks, but only to an agent of 0.6.0 or later", async () => {
     const bench = await openAsStored();
-    if (!isSince050) {
+    if (!isSince060) {
       expect((await refusalOf(bench.host.tasks())).error.code).toBe("agent.outdated");
       await upgrade(bench, "manual");
     }

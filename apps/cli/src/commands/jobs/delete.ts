@@ -130,8 +130,7 @@ async function deleteOne(context: Context, { resource, name }: Target): Promise<
       return [done, ...(await earlierJob(context, name))];
     case "cronjobs": {
       const deletion = await client.deleteCronJob(namespace, name);
-      const lines = deletion ? deletionLines(context, deletion) : [];
-      return [done, ...lines.map((line) => `  ${line}`)];
+      return [done, ...deletionLines(context, deletion).map((line) => `  ${line}`)];
     }
     case "modules":
       await client.deleteModule(name);
