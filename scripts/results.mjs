@@ -52,6 +52,7 @@ export function summarize(root, suite, { folders, files }, exitCode) {
   if (exitCode !== 0 && failures.length === 0) failures.push("a task above did not succeed");
   if (all.length === 0 && failures.length === 0) failures.push("no test is selected");
   const lines = [
+    ...costliestFiles(root, suite, folders),
     ...runs
       .filter(({ tests }) => tests?.length > 0)
       .map(
@@ -62,6 +63,19 @@ export function summarize(root, suite, { folders, files }, exitCode) {
     closingLine({ ...countResults(all), failed: failures.length }),
   ];
   return { text: lines.join("\n"), hasPassed: failures.length === 0 };
+}
+
+/** Lines that name the files which took ten seconds or more, at most ten of them. */
+function costliestFiles(root, suite, folders) {
+  return folders
+    .map((folder) => fileOf(root, folder, suite))
+    .filter((file) => existsSync(file))
+    .flatMap((file) => JSON.parse(readFileSync(file, "utf8")).testResults)
+    .map(({ name, startTime, endTime }) => ({ name, seconds: (endTime - startTime) / 1000 }))
+    .filter(({ seconds }) => seconds >= 10)
+    .sort((a, b) => b.seconds - a.seconds)
+    .slice(0, 10)
+    .map(({ name, seconds }) => `  ${seconds.toFixed(0).padStart(4)} s ${relative(root, name)}`);
 }
 
 const none = { passed: 0, failed: 0, skipped: 0, todo: 0 };

@@ -1,6 +1,7 @@
 // `npm test`, and with `--slow` or `--system` the other suites: Turborepo runs the tasks, and this
 // adds up their results. Arguments name workspaces or files; `--except=NAME` leaves one out,
-// and `--skip-nightly-only` the files of .ci/nightly-only.
+// `--skip-nightly-only` the files of .ci/nightly-only, and `--shard=K/N` selects a part of all
+// files but those of that list which need more than time.
 import { join, relative, resolve, sep } from "node:path";
 import { parseArgs } from "node:util";
 import { capture, root, toolEntry } from "./child-process.mjs";
@@ -8,6 +9,7 @@ import { describeLeftOut } from "./left-out.ts";
 import { readNightlyOnly } from "./nightly-only.ts";
 import { main } from "./release/command.ts";
 import { forgetResults, summarize } from "./results.mjs";
+import { filesOfShard } from "./shards.ts";
 import { SUITES, selectTests } from "./suites.ts";
 
 await main(async () => {
@@ -18,12 +20,14 @@ await main(async () => {
       system: { type: "boolean" },
       except: { type: "string", multiple: true },
       "skip-nightly-only": { type: "boolean" },
+      shard: { type: "string" },
     },
   });
   const suite = SUITES[["system", "slow"].find((name) => values[name]) ?? "quick"];
   const names = positionals.map((name) => relative(root, resolve(root, name)).replaceAll(sep, "/"));
   const named = selectTests(root, suite, names, values.except);
-  const selection = values["skip-nightly-only"] ? await withoutNightlyOnly(suite, named) : named;
+  const isPartial = values["skip-nightly-only"] || values.shard !== undefined;
+  const selection = isPartial ? await withoutNightlyOnly(suite, named, values) : named;
   for (const folder of selection.folders) forgetResults(root, folder, suite.name);
   const code = await (values.system ? runWithServices : runTasks)(suite, selection);
   const { text, hasPassed } = summarize(root, suite.name, selection, code);
@@ -35,14 +39,18 @@ await main(async () => {
 /** @typedef {import("./suites.ts").Suite} Suite */
 /** @typedef {import("./suites.ts").Selection} Selection */
 
-/** @type {(suite: Suite, selection: Selection) => Promise<Selection>} */
-async function withoutNightlyOnly(suite, { folders, files }) {
+/** @type {(suite: Suite, selection: Selection, options: object) => Promise<Selection>} */
+async function withoutNightlyOnly(suite, { folders, files }, options) {
   // Loading Vitest takes a second, which other runs do not need.
   const { filesOfSuite } = await import("./suite-files.ts");
   const all = files.length > 0 ? files : await filesOfSuite(root, suite, folders);
-  const excluded = readNightlyOnly(root).filter(({ path }) => all.includes(path));
+  const listed = readNightlyOnly(root).filter(({ path }) => all.includes(path));
+  const excluded = listed.filter(
+    ({ reason }) => options["skip-nightly-only"] || reason.startsWith("needs"),
+  );
   for (const { path, reason } of excluded) console.log(`Left out: ${path} (${reason})`);
-  const kept = all.filter((file) => !excluded.some(({ path }) => path === file));
+  const rest = all.filter((file) => !excluded.some(({ path }) => path === file));
+  const kept = filesOfShard(rest, options.shard ?? "1/1", listed);
   if (kept.length === 0) throw new Error("no test is selected\nhelp: omit --skip-nightly-only");
   return selectTests(root, suite, kept);
 }
