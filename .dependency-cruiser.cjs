@@ -44,10 +44,10 @@ const libraries = {
   scheduler: ["pg", "@opentelemetry"],
   nestjs: ["@nestjs"],
   kubernetes: [],
-  text: ["@exodus/bytes", "yaml"],
+  text: ["yaml"],
   zones: [],
   importers: [],
-  fleet: ["fastify", "pg", "pino", "prom-client", "valibot"],
+  fleet: ["fastify", "pg", "pino", "@prometheus-io/client", "valibot"],
   host: ["dockerode", "pino", "valibot", "yaml"],
 };
 

@@ -2,11 +2,7 @@ import { fileURLToPath } from "node:url";
 // The augmentation below needs its module, also in a project without tests.
 import type {} from "vitest";
 import type { ViteUserConfig } from "vitest/config";
-
-interface Alias {
-  readonly find: RegExp;
-  readonly replacement: string;
-}
+import { type Alias, SOURCES } from "./sources.ts";
 
 declare module "vitest" {
   interface ProvidedContext {
@@ -15,18 +11,6 @@ declare module "vitest" {
 }
 
 const at = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
-
-/** Workspace names resolve to sources, so that a test sees the code as it stands, not a build. */
-const SOURCES: readonly Alias[] = [
-  {
-    find: /^@mesh\/(cron|jobs|concurrency|declaration|scheduler)\/([a-z-]+)$/,
-    replacement: at("../$1/src/$2.ts"),
-  },
-  {
-    find: /^@mesh\/(?!cli$|server$|agent$|lab$)([a-z]+)$/,
-    replacement: at("../$1/src/index.ts"),
-  },
-];
 
 /**
  * Files that explore a state space, run many Jobs or the compiler, start processes, wait in real

@@ -2,7 +2,6 @@ import { spawnSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { toolEntry } from "../child-process.mjs";
 import { describeLeftOut } from "../left-out.ts";
 import { summarize } from "../results.mjs";
 import { SUITES, selectTests } from "../suites.ts";
@@ -99,7 +98,7 @@ it("the check names each test file that no suite runs", () => {
     "packages/a/test/view.test.tsx",
   ];
   const cwd = plant({ ...tree, ...Object.fromEntries(orphans.map((path) => [path, ""])) });
-  const args = [toolEntry("tsx"), join(root, "scripts/checks/test-files.ts")];
+  const args = [join(root, "scripts/checks/test-files.ts")];
   const { status, stdout } = spawnSync(process.execPath, args, { cwd, encoding: "utf8" });
   expect(stdout.match(/^\S+(?= is in no)/gm)).toEqual(orphans);
   expect(status).toBe(1);
@@ -115,7 +114,7 @@ it("the check names a property of a pure package that only the slow suite runs",
     "packages/cron/test/slow.prop.test.ts": "",
     "packages/cron/test/slow.test.ts": "",
   });
-  const args = [toolEntry("tsx"), join(root, "scripts/checks/test-files.ts")];
+  const args = [join(root, "scripts/checks/test-files.ts")];
   const { status, stdout } = spawnSync(process.execPath, args, { cwd, encoding: "utf8" });
   expect(stdout.match(/^\S+(?= is )/gm)).toEqual(["packages/cron/test/slow.prop.test.ts"]);
   expect(status).toBe(1);

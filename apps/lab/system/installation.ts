@@ -20,7 +20,7 @@ export type Guide = (heading: string, page?: string) => readonly string[];
  */
 export async function installPrograms(folder: string): Promise<{ prefix: string; guide: Guide }> {
   const prefix = join(folder, "local");
-  const pack = ["--import", "tsx", "scripts/release/pack.ts", join(folder, "tarballs")];
+  const pack = ["scripts/release/pack.ts", join(folder, "tarballs")];
   await execute(process.execPath, pack, { cwd: root });
   const [install = ""] = readGuide()("Install the programs");
   const command = install

@@ -270,7 +270,11 @@ it("syncs a schedule with a dialect and the name of a method", async () => {
 it("creates a request-scoped provider for each attempt", async () => {
   @Injectable()
   class Scoped {
-    constructor(@Inject(REQUEST) readonly context: JobContext) {}
+    readonly context: JobContext;
+
+    constructor(@Inject(REQUEST) context: JobContext) {
+      this.context = context;
+    }
     @Work("scoped")
     run() {
       seen.push(this.context.input);

@@ -1,9 +1,8 @@
 // What must hold after any chaos, read from the database and from the journal of the handlers.
-import { tsImport } from "tsx/esm/api";
-import { treeViolations } from "./trees.mjs";
 
-const { flowViolations } = await tsImport("./flow-laws.ts", import.meta.url);
-const { LIMITS } = await tsImport("./flow-load.ts", import.meta.url);
+import { flowViolations } from "./flow-laws.ts";
+import { LIMITS } from "./flow-load.ts";
+import { treeViolations } from "./trees.mjs";
 
 const MINUTE = 60_000;
 const utc = (at) => new Date(at).toISOString();

@@ -1,14 +1,14 @@
 // One process of the chaos test: runs schedules and Jobs, and operators who do this and that, until
 // it is killed or told to stop. What its handlers do goes to the journal before it counts.
 import { appendFileSync } from "node:fs";
-import { tsImport } from "tsx/esm/api";
 import { createScheduler } from "../dist/index.js";
+import { enqueueRound, flowHandlers } from "./flow-load.ts";
 import { chance } from "./random.mjs";
 import { openStore, turnReadOnly } from "./store.mjs";
 import { newTree, treeHandlers } from "./trees.mjs";
+import "../../config/use-sources.ts";
 
-const { enqueueRound, flowHandlers } = await tsImport("./flow-load.ts", import.meta.url);
-const { creditHandler } = await tsImport("./balance.ts", import.meta.url);
+const { creditHandler } = await import("./balance.ts");
 const { place, journal, seed, leaseSeconds, operators = 2 } = JSON.parse(process.argv[2]);
 const random = chance(seed);
 const note = (entry) =>

@@ -11,14 +11,13 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { tsImport } from "tsx/esm/api";
+import { startLinkProcess } from "../test/support/link-process.ts";
 import { brokenLaws } from "./laws.mjs";
 import { chance } from "./random.mjs";
 import { crashServer, cutConnections, dropSchema, lockTable, openTables } from "./store.mjs";
+import "../../config/use-sources.ts";
 
-const { createBalance, wrongBalance } = await tsImport("./balance.ts", import.meta.url);
-const { startLinkProcess } = await tsImport("../test/support/link-process.ts", import.meta.url);
-
+const { createBalance, wrongBalance } = await import("./balance.ts");
 const LEASE_SECONDS = 3;
 /** How long it may take until less is left to do than ever before. */
 const REST_MS = 25_000;

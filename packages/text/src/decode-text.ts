@@ -1,4 +1,5 @@
-import { getBOMEncoding, TextDecoder } from "@exodus/bytes/encoding-lite.js";
+/** The encodings that a byte order mark selects. The decoder drops the mark, also that of UTF-8. */
+const MARKED: Readonly<Record<string, string>> = { "255,254": "utf-16le", "254,255": "utf-16be" };
 
 const HELP =
   "save it as UTF-8, or run iconv -t UTF-8 on it with its encoding, " +
@@ -18,7 +19,7 @@ export function decodeText(
     refuse(`${name} is not text in UTF-8, or in UTF-16 with a byte order mark`, HELP);
   let text: string;
   try {
-    text = new TextDecoder(getBOMEncoding(bytes) ?? "utf-8", { fatal: true }).decode(bytes);
+    text = new TextDecoder(MARKED[bytes.subarray(0, 2).join()], { fatal: true }).decode(bytes);
   } catch {
     throw notText();
   }

@@ -1,7 +1,7 @@
 import { brotliDecompressSync } from "node:zlib";
 import { engineZones, type ZoneSource } from "@mesh/cron";
 import { type TzifFiles, tzifZones } from "@mesh/cron/tzif";
-import bundled from "./tzdata.json";
+import bundled from "./tzdata.json" with { type: "json" };
 import { readZoneFolder } from "./zone-folder.ts";
 
 let loaded: ZoneSource | undefined;

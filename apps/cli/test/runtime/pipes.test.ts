@@ -2,6 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { FROM_SOURCES } from "../../../../packages/config/sources.ts";
 import { mesh, refusingFetch } from "../support/mesh.ts";
 
 const SOURCE = new URL("../../src/runtime/process.ts", import.meta.url).href;
@@ -21,7 +22,7 @@ async function startUnread(stream: "out" | "err", { awaitsSignal = false, code =
       if (${awaitsSignal}) await signal;
       return ${code};
     });`;
-  const child = spawn(process.execPath, ["--import=tsx", "--input-type=module", "-e", program], {
+  const child = spawn(process.execPath, [...FROM_SOURCES, "--input-type=module", "-e", program], {
     stdio: ["ignore", "pipe", "pipe", "ipc"],
   });
   onTestFinished(() => void child.kill("SIGKILL"));
@@ -77,7 +78,7 @@ describe("a command whose reader has gone", { timeout: 60_000 }, () => {
         }
         return code;
       });`;
-    const child = spawn(process.execPath, ["--import=tsx", "--input-type=module", "-e", program]);
+    const child = spawn(process.execPath, [...FROM_SOURCES, "--input-type=module", "-e", program]);
     child.stdout.destroy();
     child.stderr.destroy();
     child.stdin.end();

@@ -1,5 +1,5 @@
 import { isStoreError } from "@mesh/scheduler";
-import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "prom-client";
+import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "@prometheus-io/client";
 import type { Fleet, Metrics } from "../model/fleet.ts";
 import { demandOf } from "../model/job-spec.ts";
 import { listProblems } from "../problems/list.ts";

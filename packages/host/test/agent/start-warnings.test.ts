@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, it, onTestFinished } from "vitest";
+import { FROM_SOURCES } from "../../../config/sources.ts";
 import { sqliteJournal } from "../../src/journal/sqlite.ts";
 
 /** The log of an agent whose engine has this name, and whose journal has one account. */
@@ -29,7 +30,7 @@ async function logOf(Name: string, settings: object) {
   const program = `
     const { startAgent } = await import(${JSON.stringify(new URL("../../src/index.ts", import.meta.url))});
     await (await startAgent(${JSON.stringify({ ...config, ...folders, ...settings })})).stop();`;
-  const options = ["--import", "tsx", "--input-type=module", "--eval", program];
+  const options = [...FROM_SOURCES, "--input-type=module", "--eval", program];
   const { stdout } = await promisify(execFile)(process.execPath, options);
   return stdout.split("\n");
 }

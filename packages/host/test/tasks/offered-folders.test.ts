@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
+import { FROM_SOURCES } from "../../../config/sources.ts";
 import { folderProbe } from "../../src/tasks/folder-probe.ts";
 import { folderCheck } from "../../src/tasks/offered-folders.ts";
 
@@ -67,7 +68,7 @@ function withMounts(body: string): string[] {
     const alive = setInterval(() => {}, 1000);
     ${body}
     clearInterval(alive);`;
-  const node = [process.execPath, "--import", "tsx", "--input-type=module", "-e", script];
+  const node = [process.execPath, ...FROM_SOURCES, "--input-type=module", "-e", script];
   return execFileSync("unshare", ["-m", ...node], { encoding: "utf8", timeout: 60_000 })
     .trim()
     .split("\n");

@@ -32,7 +32,11 @@ class DatabaseModule {}
 
 @Injectable()
 class Tasks {
-  constructor(private readonly database: Database) {}
+  private readonly database: Database;
+
+  constructor(database: Database) {
+    this.database = database;
+  }
 
   @Schedule({ name: "tick", everySeconds: 1 })
   tick(context: JobContext): Promise<void> {
@@ -50,7 +54,11 @@ class Tasks {
 
 @Controller()
 class Jobs {
-  constructor(@InjectScheduler() private readonly scheduler: Scheduler) {}
+  private readonly scheduler: Scheduler;
+
+  constructor(@InjectScheduler() scheduler: Scheduler) {
+    this.scheduler = scheduler;
+  }
 
   @Post(":work")
   enqueue(@Param("work") work: string): Promise<unknown> {

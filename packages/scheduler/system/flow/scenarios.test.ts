@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { FlowLimits } from "@mesh/concurrency";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { FROM_SOURCES } from "../../../config/sources.ts";
 import { type Entry, flowViolations } from "../../chaos/flow-laws.ts";
 import { createScheduler } from "../../src/index.ts";
 import { postgresStore } from "../../src/postgres.ts";
@@ -18,7 +19,7 @@ const times = <T>(length: number, make: (i: number) => T) =>
 
 async function startProcess(settings: object) {
   const child = fork(new URL("service.ts", import.meta.url), [JSON.stringify(settings)], {
-    execArgv: ["--import", "tsx"],
+    execArgv: FROM_SOURCES,
   });
   const exited = once(child, "exit");
   const kill = async () => {

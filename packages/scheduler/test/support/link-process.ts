@@ -1,8 +1,7 @@
 // Runs a link in its own process, so that a busy caller does not add to the delay.
 import { fork } from "node:child_process";
 import { once } from "node:events";
-import { createRequire } from "node:module";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { fileURLToPath } from "node:url";
 import { startLink } from "./link.ts";
 
 const PROGRAM = fileURLToPath(import.meta.url);
@@ -20,10 +19,7 @@ export async function startLinkProcess(url: string, roundTripMs: number): Promis
   const address = new URL(url);
   const port = address.port || (address.protocol === "redis:" ? "6379" : "5432");
   const host = address.hostname.replace(/^\[|\]$/g, "");
-  const loader = pathToFileURL(createRequire(PROGRAM).resolve("tsx")).href;
-  const child = fork(PROGRAM, [host, port, String(roundTripMs)], {
-    execArgv: ["--import", loader],
-  });
+  const child = fork(PROGRAM, [host, port, String(roundTripMs)], { execArgv: [] });
   const exited = once(child, "exit");
   const reply = (): Promise<number> =>
     Promise.race([

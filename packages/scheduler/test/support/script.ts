@@ -1,6 +1,7 @@
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { FROM_SOURCES } from "../../../config/sources.ts";
 
 const SOURCES = join(import.meta.dirname, "../../src");
 
@@ -20,7 +21,7 @@ export async function runScript(
       console.log("kept alive by", process.getActiveResourcesInfo().join());
       process.exit();
     }, ${lingerMs}).unref();`;
-  const options = ["--import", "tsx", "--input-type=module", "-e", source];
+  const options = [...FROM_SOURCES, "--input-type=module", "-e", source];
   const { stdout } = await promisify(execFile)(node, options, { cwd: join(SOURCES, "..") });
   return stdout.split("\n").filter(Boolean);
 }
