@@ -10,7 +10,7 @@ import { inferApplied, LATEST_STEP, migrationsFor } from "./upgrade.ts";
 
 const MIGRATIONS_TABLE = "mesh_steps";
 const BEFORE_NAME = /^create (?:table|view|trigger|index|unique index) (?:if not exists )?/;
-/** The tables that opening creates again if they were dropped, since Mesh can do without the rows. */
+/** The tables that opening creates again if they were dropped: their rows are expendable. */
 const RESTORED_TABLES: readonly string[] = ["mesh_job_counts", "mesh_notices", "mesh_sweeps"];
 
 /**

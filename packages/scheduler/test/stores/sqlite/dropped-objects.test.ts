@@ -1,5 +1,7 @@
+import { copyFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import { migrationSql } from "../../../src/sqlite.ts";
+import { fixture } from "../../contracts/released-store.ts";
 import { sqliteStore } from "../../support/internal-stores.ts";
 import { connectionTo, newFile, schedulerOn } from "../../support/sqlite.ts";
 
@@ -48,3 +50,18 @@ it.each(["mesh_notices", "mesh_sweeps"])("migrate: false refuses a file without 
     /is from an older release/,
   ),
 );
+
+it("an upgrade keeps the handlers, beside a view that needs the application's function", async () => {
+  const file = newFile();
+  copyFileSync(fixture("sqlite.db", "0.6.0"), file);
+  const own = connectionTo(file);
+  own.function("slug", String);
+  own.exec("create table posts (title text); create view slugs as select slug(title) from posts");
+  const list = "select work, limits, defaults, queue, is_queue_only, override, patch";
+  const handlers = () => own.prepare(`${list} from mesh_handlers order by work`).all();
+  const before = handlers();
+  const store = sqliteStore(file);
+  await store.open().then(store.close);
+  expect(before).not.toEqual([]);
+  expect(handlers()).toEqual(before);
+});
