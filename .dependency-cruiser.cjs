@@ -254,8 +254,7 @@ module.exports = {
           // Test support that other workspaces share.
           "^packages/fleet/test/support/(harness|receiver)\\.ts$",
           "^packages/scheduler/test/support/(database-copies|history|link)\\.ts$",
-          // What the benchmark of features shares with the scheduler's own.
-          "^packages/scheduler/bench/queue/(peers|report|storage)\\.ts$",
+          "^packages/scheduler/test/support/link-process\\.ts$",
         ],
       },
     },

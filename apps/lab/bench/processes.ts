@@ -1,7 +1,7 @@
 // The measured processes and their callers, which both run `child.ts`.
 import { fork } from "node:child_process";
 import { once } from "node:events";
-import type { Target } from "./trial.ts";
+import type { Target } from "./features/trial.ts";
 
 export type Request =
   | { readonly kind: "measure"; readonly target: Target; feature: string; size: number }
@@ -18,7 +18,7 @@ export interface Child {
 
 /** A leader has its own process group, so that `kill` also ends the processes that it started. */
 export function startChild(postgresPort: string, { isLeader = false } = {}): Child {
-  const child = fork(new URL("child.ts", import.meta.url), [postgresPort], {
+  const child = fork(new URL("tasks/trials.ts", import.meta.url), [postgresPort], {
     detached: isLeader,
     // What a peer prints goes to standard error, away from the results.
     stdio: ["ignore", 2, 2, "ipc"],

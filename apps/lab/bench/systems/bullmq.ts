@@ -1,6 +1,6 @@
-import { peerLoader } from "../../../../packages/scheduler/bench/queue/peers.ts";
-import { SLOTS } from "../feature.ts";
-import { counter, list, type Trial } from "../trial.ts";
+import { SLOTS } from "../features/feature.ts";
+import { counter, list, type Trial } from "../features/trial.ts";
+import { peerLoader } from "../peers.ts";
 
 type Place = Pick<Trial, "location" | "peersFolder" | "cleanup">;
 

@@ -1,7 +1,7 @@
 import { EventEmitter } from "node:events";
-import { peerLoader } from "../../../../packages/scheduler/bench/queue/peers.ts";
-import { SLOTS } from "../feature.ts";
-import { counter, list, type Trial } from "../trial.ts";
+import { SLOTS } from "../features/feature.ts";
+import { counter, list, type Trial } from "../features/trial.ts";
+import { peerLoader } from "../peers.ts";
 import { poolOf } from "./mesh.ts";
 
 type Place = Pick<Trial, "system" | "location" | "peersFolder" | "cleanup">;

@@ -10,8 +10,8 @@ import {
 import { postgresStore } from "@mesh/scheduler/postgres";
 import { sqliteStore } from "@mesh/scheduler/sqlite";
 import pg from "pg";
-import { SLOTS } from "../feature.ts";
-import { type Counter, counter, list, type Trial } from "../trial.ts";
+import { SLOTS } from "../features/feature.ts";
+import { type Counter, counter, list, type Trial } from "../features/trial.ts";
 
 type Place = Pick<Trial, "system" | "location" | "cleanup">;
 type Options = Omit<SchedulerOptions<JobHandlers>, "store" | "work"> & { now?: () => number };

@@ -1,5 +1,5 @@
-import { peerLoader } from "../../../../packages/scheduler/bench/queue/peers.ts";
-import type { Trial } from "../trial.ts";
+import type { Trial } from "../features/trial.ts";
+import { peerLoader } from "../peers.ts";
 
 type Place = Pick<Trial, "location" | "peersFolder" | "cleanup">;
 

@@ -1,0 +1,52 @@
+import { libraryNamed } from "../libraries/catalog.ts";
+import { type Bench, type Case, interleave, runTask, type Section } from "../measure.ts";
+import { install, VERSIONS } from "../peers.ts";
+import { formatNumber, summary, table } from "../report/tables.ts";
+import { withStorage } from "../storage.ts";
+
+const LIBRARIES = ["mesh", "bullmq"];
+const CONCURRENCY = 200;
+
+/** One call of `children` takes no more. */
+const jobsOf = ({ jobs }: Bench): number => Math.min(jobs, 10_000);
+
+const ROWS = [
+  { name: "no-parent", hasParent: false },
+  { name: "children", hasParent: true },
+];
+
+export const children: Section = {
+  name: "children",
+  headings: ["### A parent and its children"],
+  workloads: ROWS.map(({ name }) => name),
+  libraries: LIBRARIES,
+  flags: (bench) => `--jobs ${jobsOf(bench)}`,
+  async run(bench) {
+    const libraries = LIBRARIES.filter((name) => bench.libraries.includes(name));
+    if (libraries.includes("bullmq")) install(bench.peersFolder, VERSIONS);
+    const rows = ROWS.filter(({ name }) => bench.workloads.includes(name));
+    const jobs = jobsOf(bench);
+    const cases = rows.flatMap(({ name, hasParent }): Case[] => {
+      const task = { kind: "fan-out", jobs, hasParent, concurrency: CONCURRENCY } as const;
+      return libraries.map((library) => ({
+        name: `${name} ${library}`,
+        measure: () =>
+          withStorage(bench, libraryNamed(library).storage, (location) =>
+            runTask(bench, { name, library, location }, task),
+          ),
+      }));
+    });
+    const results = await interleave(cases, bench.runs);
+    const figures = rows.map(({ name, hasParent }) => [
+      `${formatNumber(jobs)} ${hasParent ? "children of one parent" : "plain Jobs in one bulk call"}`,
+      ...libraries.map((library) => summary(results(`${name} ${library}`), "elapsedMs")),
+    ]);
+    const titles = libraries.map((name) => libraryNamed(name).title);
+    return [
+      `One process with ${CONCURRENCY} slots enqueues and runs Jobs that return a number; Mesh uses PostgreSQL.`,
+      "A parent reads every result, and in BullMQ it is a flow.",
+      "",
+      table(["from enqueue to the last completion, ms", ...titles], figures),
+    ];
+  },
+};
