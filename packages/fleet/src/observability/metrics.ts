@@ -71,7 +71,8 @@ let ofProcess: Registry | undefined;
 function processRegistry(): Registry {
   if (ofProcess !== undefined) return ofProcess;
   ofProcess = new Registry();
-  collectDefaultMetrics({ register: ofProcess });
+  // By default, the event loop's utilization would wake an idle server ten times a second.
+  collectDefaultMetrics({ register: ofProcess, eventLoopUtilizationTimeout: 5_000 });
   return ofProcess;
 }
 
