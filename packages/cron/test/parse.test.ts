@@ -225,6 +225,7 @@ describe("safeParseCron", () => {
   it("says the same as the error that parseCron throws", () => {
     for (const text of ["0 24 * * *", "@daily", "", "a b c d e", "1 2 3 4 5 6"]) {
       const result = safeParseCron(text);
+      expect(result.ok).toBe(false);
       try {
         parseCron(text);
         expect.unreachable();

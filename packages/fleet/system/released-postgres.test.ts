@@ -1,8 +1,9 @@
 import { createControlPlane } from "@mesh/scheduler/control-plane";
 import { internalOf } from "@mesh/scheduler/internal";
-import { postgresStore } from "@mesh/scheduler/postgres";
+import { migrate as migrateScheduler, postgresStore } from "@mesh/scheduler/postgres";
 import pg from "pg";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { databaseCopier } from "../../scheduler/test/support/database-copies.ts";
 import { migrate } from "../src/db/migrations.ts";
 import { fixture, recordingOf } from "../test/fixtures/unpack.ts";
 import { releasedDataContract } from "../test/support/released-data-contract.ts";
@@ -20,15 +21,16 @@ const releases = [
 ] as const;
 
 describe.skipIf(!connectionString).each(releases)("a PostgreSQL dump of release %s", (release) => {
+  const schema = "mesh_server";
+  // The scheduler's migration reads no clock, so it runs once. Each test runs the fleet's.
+  const copyDump = databaseCopier(async (pool) => {
+    await pool.query(`${fixture(release, "postgres.sql")}; reset all`);
+    await migrateScheduler(pool, { schema });
+  });
   releasedDataContract(recordingOf(release, "postgres"), async (now) => {
-    const schema = `released_${process.pid}`;
-    const pool = new pg.Pool({ connectionString, max: 5 });
-    onTestFinished(async () => {
-      await pool.query(`drop schema if exists ${schema} cascade`);
-      await pool.end();
-    });
-    const dump = fixture(release, "postgres.sql").toString();
-    await pool.query(`${dump.replaceAll("mesh_server", schema)}; reset all`);
+    const { url, release: drop } = await copyDump();
+    const pool = new pg.Pool({ connectionString: url, max: 5 });
+    onTestFinished(() => pool.end().then(drop));
     return postgresStore(pool, { schema, now });
   });
 });

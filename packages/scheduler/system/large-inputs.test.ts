@@ -5,9 +5,9 @@ import { expect, it } from "vitest";
 import { temporaryFolder } from "../test/support/examples.ts";
 import { postgresFixture, serverUrl } from "./postgres-fixture.ts";
 
-const JOBS = 500;
+/** The inputs of the failed Jobs alone exceed the heap, for the dashboard and the bulk calls. */
+const [JOBS, FAILED] = [110, 100];
 
-/** Each fifth Job fails for good, so that the dashboard and a bulk call have some to read. */
 const program = (store: string) => `
   import { createScheduler } from "@mesh/scheduler";
   import { postgresStore } from "@mesh/scheduler/postgres";
@@ -23,7 +23,7 @@ const program = (store: string) => `
   const promise = new Promise((done) => (resolve = done));
   const scan = ({ input }) => {
     if (input.ids.length === ids.length && seen.add(input.n).size === ${JOBS}) resolve();
-    if (input.n % 5 === 0) throw new Error("down");
+    if (input.n < ${FAILED}) throw new Error("down");
   };
   const worker = open({ work: { scan }, onEvent() {} });
   await worker.start();
@@ -43,15 +43,15 @@ it.each([
   ["PostgreSQL", () => `postgresStore(pool, { schema: "${postgresFixture().schema}" })`],
   ["SQLite", () => `sqliteStore(${JSON.stringify(join(temporaryFolder(), "jobs.db"))})`],
 ])(
-  "a heap of 256 MB is enough for 500 Jobs of 4 MiB on %s",
+  "a heap of 256 MB is enough for 110 Jobs of 4 MiB on %s",
   async (_, storeOf) => {
     const flags = ["--max-old-space-size=256", "--input-type=module", "--eval", program(storeOf())];
     const { stdout } = await promisify(execFile)(process.execPath, flags);
     expect(JSON.parse(stdout)).toEqual({
       ran: JOBS,
       statuses: Array(5).fill(200),
-      retried: { count: JOBS / 5 },
-      cancelled: { count: JOBS / 5 },
+      retried: { count: FAILED },
+      cancelled: { count: FAILED },
     });
   },
   900_000,

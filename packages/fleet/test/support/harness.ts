@@ -124,6 +124,8 @@ export interface Bench {
 interface BenchOptions {
   now?: number;
   file?: string;
+  /** Replaces the new, empty store. */
+  store?: Store;
   clock?: VirtualClock;
   auth?: AuthOptions;
   settings?: Partial<FleetSettings>;
@@ -153,7 +155,7 @@ async function openBench(options: BenchOptions, defer: (cleanup: Cleanup) => voi
   const zones = engineZones({ version: process.versions.tz });
   const { ceilings = {}, file = ":memory:", notify, watch = (store: SqlStore) => store } = options;
   const { log = createLog(process.env.TEST_LOG ?? "silent", process.stdout) } = options;
-  const store = watch((await openStore(file, clock.now, defer)) as SqlStore);
+  const store = watch((options.store ?? (await openStore(file, clock.now, defer))) as SqlStore);
   const fleet = await openFleet({
     store,
     settings: { leaseSeconds: 30, ceilings, output: options.output, ...options.settings },

@@ -1,6 +1,5 @@
 import type { CronJobView } from "@mesh/protocol";
 import type { Store } from "@mesh/scheduler";
-import type { SqlStore } from "@mesh/scheduler/internal";
 import { expect, it } from "vitest";
 import { readAll } from "../fixtures/read.ts";
 import { MARKED_CRON_JOB, MARKED_JOB, POLL_AHEAD } from "../fixtures/scenario.ts";
@@ -61,11 +60,7 @@ export function releasedDataContract(
   const openAsStored = async () => {
     const clock = createVirtualClock(recording.now);
     const store = await openStore(clock.now);
-    const bench = await startBench({
-      clock,
-      watch: () => store as SqlStore,
-      settings: { leaseSeconds: 3600 },
-    });
+    const bench = await startBench({ clock, store, settings: { leaseSeconds: 3600 } });
     const jobOf = async (name: string) => (await bench.mesh.job("default", name)).state.job;
     return { ...bench, host: hostOf(bench, "manual"), jobOf };
   };

@@ -9,11 +9,11 @@ import { connectionTo, newFile } from "../../test/support/sqlite.ts";
 import { buildRelease, buildWorkTree, type Release } from "./releases.ts";
 
 const current = await buildWorkTree(["open-store"]);
-const lastRelease = await buildRelease("5172e100", ["file-worker"]);
+const lastRelease = await buildRelease("404e81f9", ["file-worker"]);
 const releases = [
   ["preview 4", await buildRelease("2726143", ["file-worker"])],
   ["preview 5", await buildRelease("c91b7496", ["file-worker"])],
-  ["0.5.0", lastRelease],
+  ["0.6.0", lastRelease],
 ] as const;
 
 /** A file on which a process of the release runs the Job `held`, and a new, unopened scheduler. */
