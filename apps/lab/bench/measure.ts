@@ -1,28 +1,33 @@
-import { spawn } from "node:child_process";
-import { once } from "node:events";
+import { addAbortListener } from "node:events";
 import { join } from "node:path";
+import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
-import { fileURLToPath } from "node:url";
 import { isPostgres } from "./libraries/library.ts";
 import type { Options } from "./options.ts";
-import { query } from "./storage.ts";
+import { type Child, startProcess } from "./processes.ts";
+import { figure } from "./report/tables.ts";
+import { query, type Servers } from "./storage.ts";
 import type { Sample } from "./tasks/stopwatch.ts";
 import { type Assignment, TASK_PROGRAM, type Task, type Work } from "./tasks/task.ts";
 
 export const TIMEOUT_MS = 600_000;
 
-export interface Bench extends Options {
+export interface Bench extends Omit<Options, "databaseUrl">, Servers {
   readonly signal: AbortSignal;
+  /** The runs that failed without ending the benchmark, which then exits with an error. */
+  readonly failures: string[];
+  /** A process for each library, which stays warm from feature to feature. */
+  readonly warmProcesses: Map<string, Child>;
 }
 
-/** A part of the results page that is measured and published on its own. */
+/** A part of a results page that is measured and published on its own. */
 export interface Section {
   readonly name: string;
   /** Its headings in Markdown. `run` returns what follows the first, including the others. */
   readonly headings: readonly [string, ...string[]];
   readonly workloads: readonly string[];
-  /** The libraries that it can measure without any other. By default only Mesh. */
-  readonly libraries?: readonly string[];
+  /** The libraries that it measures. `run` gets the selected ones, in this order. */
+  readonly libraries: readonly string[];
   /** The flags that repeat a measurement, apart from `--runs`. By default `--jobs`. */
   flags?(bench: Bench): string;
   /** Measures the workloads that `bench` selects and returns lines of Markdown. */
@@ -73,7 +78,7 @@ export function runTask<Result = Sample>(
   task: Task,
 ): Promise<Result> {
   const assignment = assign(bench, subject, task);
-  return runProgram(bench, [fileURLToPath(TASK_PROGRAM), JSON.stringify(assignment)]);
+  return runProgram(bench, TASK_PROGRAM, [JSON.stringify(assignment)]);
 }
 
 export function assign(bench: Bench, subject: Subject, task: Task): Assignment {
@@ -90,20 +95,30 @@ export function assign(bench: Bench, subject: Subject, task: Task): Assignment {
 /** Runs a program in a fresh process and returns the JSON object that ends its output. */
 export async function runProgram<Result = Sample>(
   bench: Bench,
+  program: string | URL,
   args: readonly string[],
 ): Promise<Result> {
-  const child = spawn(process.execPath, args, {
-    stdio: ["ignore", "pipe", "inherit"],
-    timeout: TIMEOUT_MS + Math.ceil(bench.snapshotSeconds * 1000),
-    signal: bench.signal,
-  });
-  const [output, [code, signal]] = await Promise.all([text(child.stdout), once(child, "close")]);
-  if (code !== 0) throw new Error(`the measured process failed: ${signal ?? `exit code ${code}`}`);
+  const signal = deadline(bench, Math.ceil(bench.snapshotSeconds * 1000));
+  signal.throwIfAborted();
+  const options = { pipesOutput: true, compileCache: compileCacheOf(bench) };
+  const child = startProcess(program, args, options);
+  using _ = addAbortListener(signal, child.kill);
+  const [output, error] = await Promise.all([text(child.process.stdout as Readable), child.ended]);
+  signal.throwIfAborted();
+  if (error) throw error;
   return JSON.parse(output.slice(output.lastIndexOf("\n{") + 1));
 }
 
-export function figure(sample: Sample, field: string): number {
-  const value = sample[field];
-  if (typeof value !== "number") throw new Error(`no ${field} in ${JSON.stringify(sample)}`);
-  return value;
+/** Returns a signal that aborts on an interrupt, or after `TIMEOUT_MS` and `extraMs`. */
+export function deadline({ signal }: Bench, extraMs = 0): AbortSignal {
+  const timeout = new AbortController();
+  const ms = TIMEOUT_MS + extraMs;
+  const expire = (): void => timeout.abort(new Error(`no reply within ${ms / 1000} s`));
+  setTimeout(expire, ms).unref();
+  return AbortSignal.any([signal, timeout.signal]);
+}
+
+/** Without the cache, every fresh process would strip the types of the tasks again. */
+export function compileCacheOf({ peersFolder }: Bench): string {
+  return join(peersFolder, "compile-cache");
 }

@@ -1,9 +1,10 @@
-import { existsSync } from "node:fs";
+import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { LIBRARY_NAMES, libraryNamed } from "./libraries/catalog.ts";
 import type { Target } from "./libraries/library.ts";
+import type { Page } from "./report/pages.ts";
 
 export const ROOT: string = fileURLToPath(new URL("../../..", import.meta.url));
 
@@ -17,10 +18,13 @@ const FLAGS = {
   window: { type: "string" },
   "warm-up": { type: "string" },
   snapshot: { type: "string", default: "600" },
+  scale: { type: "string", default: "1" },
+  limit: { type: "string", default: "20" },
+  fsync: { type: "boolean", default: false },
   set: { type: "string", multiple: true },
   "database-url": { type: "string" },
   mesh: { type: "string" },
-  peers: { type: "string" },
+  peers: { type: "string", default: join(homedir(), ".cache/mesh-bench-peers") },
   profile: { type: "string" },
   print: { type: "boolean" },
 } as const;
@@ -29,9 +33,9 @@ const TIMING = { window: "3", warmUp: "1" };
 /** At 20 Jobs a second, a short window has too few Jobs. */
 const ORDINARY_TIMING = { window: "30", warmUp: "5" };
 
-export const USAGE = `Usage: npm run bench -w @mesh/scheduler -- [flags]
+export const USAGE = `Usage: npm run bench -w @mesh/lab -- [flags]
 
-  --sections A,B        run these sections and keep the others on the page
+  --sections A,B        run these sections, or all of these pages, and keep the other results
   --workloads A,B     * run these workloads
   --libraries A,B     * compare these: ${LIBRARY_NAMES.join(", ")}
   --jobs N              Jobs per run (${FLAGS.jobs.default})
@@ -40,17 +44,24 @@ export const USAGE = `Usage: npm run bench -w @mesh/scheduler -- [flags]
   --window SECONDS      measured time of a run with timed handlers (${TIMING.window}; ordinary: ${ORDINARY_TIMING.window})
   --warm-up SECONDS     time from the first handler to that window (${TIMING.warmUp}; ordinary: ${ORDINARY_TIMING.warmUp})
   --snapshot SECONDS    how long the snapshot section holds its snapshot (${FLAGS.snapshot.default})
+  --scale FACTOR        multiply the size of every feature (${FLAGS.scale.default})
+  --limit SECONDS       report a longer run of a feature as timed out (${FLAGS.limit.default})
+  --fsync               let PostgreSQL sync every commit for the features too
   --set LIB.NAME=N    * override a setting, such as pg-boss.batchSize=500; repeatable
   --database-url URL    create the temporary databases on this server, as a superuser
   --mesh FOLDER       * measure another built checkout
-  --peers FOLDER        install the peers here
+  --peers FOLDER        install the peers here (${FLAGS.peers.default})
   --profile FOLDER    * write CPU profiles of Mesh, except in the operations section
   --print             * only print the results
 
-A flag marked * leaves the results pages unchanged.`;
+A flag marked * leaves the results pages unchanged.
+--set, --mesh and --profile do not apply to the features.`;
 
 export interface Options {
+  /** The sections that have a selected workload and a selected library. */
+  readonly sections: readonly string[];
   readonly workloads: readonly string[];
+  /** The selected libraries that those sections measure. */
   readonly libraries: readonly string[];
   readonly jobs: number;
   readonly history: number;
@@ -59,9 +70,11 @@ export interface Options {
   readonly warmUpSeconds: number;
   readonly ordinaryTiming: Pick<Options, "windowSeconds" | "warmUpSeconds">;
   readonly snapshotSeconds: number;
+  readonly scale: number;
+  readonly limitSeconds: number;
+  readonly fsync: boolean;
   readonly settings: Readonly<Record<string, Target["settings"]>>;
-  readonly databaseUrl: string;
-  readonly redisUrl: string | undefined;
+  readonly databaseUrl: string | undefined;
   readonly meshFolder: string;
   readonly peersFolder: string;
   readonly profileFolder: string | undefined;
@@ -71,40 +84,70 @@ export interface Options {
 export function parseOptions(
   args: string[],
   environment: NodeJS.ProcessEnv,
-  workloadsBySection: Readonly<Record<string, readonly string[]>>,
+  pages: readonly Page[],
 ): Options {
   const { values } = parseArgs({ args, options: FLAGS });
   const { workloads, libraries, set, mesh, peers, profile, print } = values;
   const path = (value: string): string => resolve(environment.INIT_CWD ?? ".", value);
-  const sections = choose("sections", values.sections, Object.keys(workloadsBySection));
-  const available = sections.flatMap((name) => workloadsBySection[name] ?? []);
-  const databaseUrl = values["database-url"] ?? environment.MESH_BENCH_POSTGRES_URL;
-  if (!databaseUrl) throw new Error("no PostgreSQL server; use npm run bench or --database-url");
-  const meshFolder = path(mesh ?? ROOT);
-  if (!existsSync(join(meshFolder, "packages/scheduler/dist/index.js"))) {
-    throw new Error(`${meshFolder} has no built scheduler; run npm run build in a checkout`);
+  const selection = select(pages, values);
+  const hasFeatures = pages.some(
+    ({ isFeatures, sections }) =>
+      isFeatures && sections.some(({ name }) => selection.sections.includes(name)),
+  );
+  if (hasFeatures && (set ?? mesh ?? profile) !== undefined) {
+    throw new Error(
+      "--set, --mesh and --profile do not apply to the features; use --sections to name others",
+    );
   }
   const timing = (defaults: typeof TIMING): Options["ordinaryTiming"] => ({
-    windowSeconds: seconds("window", values.window ?? defaults.window),
-    warmUpSeconds: seconds("warm-up", values["warm-up"] ?? defaults.warmUp),
+    windowSeconds: positiveNumber("window", values.window ?? defaults.window),
+    warmUpSeconds: positiveNumber("warm-up", values["warm-up"] ?? defaults.warmUp),
   });
   const selections = [workloads, libraries, set, mesh, profile, print];
   return {
-    workloads: choose("workloads", workloads, available),
-    libraries: choose("libraries", libraries, LIBRARY_NAMES),
-    jobs: positive("jobs", values.jobs),
-    history: positive("history", values.history),
-    runs: positive("runs", values.runs),
+    ...selection,
+    jobs: positiveInteger("jobs", values.jobs),
+    history: positiveInteger("history", values.history),
+    runs: positiveInteger("runs", values.runs),
     ...timing(TIMING),
     ordinaryTiming: timing(ORDINARY_TIMING),
-    snapshotSeconds: seconds("snapshot", values.snapshot),
+    snapshotSeconds: positiveNumber("snapshot", values.snapshot),
+    scale: positiveNumber("scale", values.scale),
+    limitSeconds: positiveNumber("limit", values.limit),
+    fsync: values.fsync,
     settings: parseSettings(set ?? []),
-    databaseUrl,
-    redisUrl: environment.MESH_BENCH_REDIS_URL,
-    meshFolder,
-    peersFolder: path(peers ?? join(ROOT, "packages/scheduler/node_modules/.bench")),
+    databaseUrl: values["database-url"],
+    meshFolder: path(mesh ?? ROOT),
+    peersFolder: path(peers),
     profileFolder: profile === undefined ? undefined : path(profile),
     writesPage: selections.every((value) => value === undefined),
+  };
+}
+
+function select(
+  pages: readonly Page[],
+  lists: { sections?: string; workloads?: string; libraries?: string },
+): Pick<Options, "sections" | "workloads" | "libraries"> {
+  const allowed = pages.flatMap((page) => [page, ...page.sections]).map(({ name }) => name);
+  const names = choose("sections", lists.sections, allowed);
+  const named = pages.flatMap((page) =>
+    page.sections.filter(({ name }) => names.includes(name) || names.includes(page.name)),
+  );
+  const available = new Set(named.flatMap((section) => section.workloads));
+  const workloads = choose("workloads", lists.workloads, [...available]);
+  const libraries = choose("libraries", lists.libraries, LIBRARY_NAMES);
+  const sections = named.filter(
+    (section) =>
+      section.workloads.some((name) => workloads.includes(name)) &&
+      section.libraries.some((name) => libraries.includes(name)),
+  );
+  if (sections.length === 0) {
+    throw new Error("these libraries cannot run these workloads; add mesh to --libraries");
+  }
+  return {
+    sections: sections.map(({ name }) => name),
+    workloads,
+    libraries: libraries.filter((name) => sections.some((one) => one.libraries.includes(name))),
   };
 }
 
@@ -115,14 +158,14 @@ function choose(flag: string, list: string | undefined, allowed: readonly string
   throw new Error(`--${flag}: unknown name "${unknown}"; use ${allowed.join(", ")}`);
 }
 
-function positive(flag: string, text: string): number {
+function positiveInteger(flag: string, text: string): number {
   if (/^[1-9]\d*$/.test(text)) return Number(text);
   throw new Error(`--${flag}: "${text}" is not a positive integer`);
 }
 
-function seconds(flag: string, text: string): number {
+function positiveNumber(flag: string, text: string): number {
   if (/^\d+(\.\d+)?$/.test(text) && Number(text) > 0) return Number(text);
-  throw new Error(`--${flag}: "${text}" is not a positive number of seconds`);
+  throw new Error(`--${flag}: "${text}" is not a positive number`);
 }
 
 function parseSettings(overrides: readonly string[]): Options["settings"] {

@@ -5,28 +5,28 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 
 export const VERSIONS = {
+  "@dbos-inc/dbos-sdk": "5.3.0",
   bullmq: "6.9.14",
   "graphile-worker": "0.18.1",
   ioredis: "6.2.0",
   pg: "8.23.1",
   "pg-boss": "12.45.0",
-} as const;
-
-/** This version of the driver contains its binaries, so it needs no install script. */
-export const SQLITE_VERSIONS = {
+  // This version of the driver contains its binaries, so it needs no install script.
   "better-sqlite3": "13.2.0",
   plainjob: "0.0.14",
 } as const;
+
+export type Package = keyof typeof VERSIONS;
 
 export function peerLoader(folder: string): NodeJS.Require {
   return createRequire(join(folder, "package.json"));
 }
 
-/** Installs the packages that `folder` does not have at exactly these versions. */
-export function install(folder: string, versions: Readonly<Record<string, string>>): void {
-  const missing = Object.entries(versions)
-    .filter(([name, version]) => installedVersion(folder, name) !== version)
-    .map(([name, version]) => `${name}@${version}`);
+/** Installs the packages that `folder` does not have at exactly their versions. */
+export function install(folder: string, packages: readonly Package[]): void {
+  const missing = [...new Set(packages)]
+    .filter((name) => installedVersion(folder, name) !== VERSIONS[name])
+    .map((name) => `${name}@${VERSIONS[name]}`);
   if (missing.length === 0) return;
   mkdirSync(folder, { recursive: true });
   const flags = ["--save-exact", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"];

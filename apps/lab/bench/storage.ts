@@ -8,12 +8,17 @@ import {
   type LinkProcess,
   startLinkProcess,
 } from "../../../packages/scheduler/test/support/link-process.ts";
-import type { Options } from "./options.ts";
 import { peerLoader } from "./peers.ts";
 
 export type StorageKind = "postgres" | "redis" | "sqlite";
 
-type Servers = Pick<Options, "databaseUrl" | "redisUrl" | "peersFolder">;
+export interface Servers {
+  readonly databaseUrl: string;
+  /** Set if a selected library needs Redis. */
+  readonly redisUrl: string | undefined;
+  /** Has the Redis client. */
+  readonly peersFolder: string;
+}
 
 interface Storage {
   readonly location: string;
@@ -106,13 +111,16 @@ export async function delayCommits(location: string, delayMs: number): Promise<v
   await query(location, `${alter} commit_siblings = 0`);
 }
 
-/** Returns the server's version; throws unless a new database syncs every commit. */
-export function checkPostgres(options: Servers): Promise<string> {
+/** Returns the server's version; throws unless a new database has the expected durability. */
+export function checkPostgres(options: Servers, isDurable: boolean): Promise<string> {
   return withStorage(options, "postgres", async (url) => {
-    for (const name of ["fsync", "synchronous_commit"]) {
+    const settings = { fsync: isDurable ? "on" : "off", synchronous_commit: "on" };
+    for (const [name, expected] of Object.entries(settings)) {
       const value = await query(url, `show ${name}`);
-      if (value === "on") continue;
-      throw new Error(`PostgreSQL has ${name} = ${value}; turn it on or omit --database-url`);
+      if (value === expected) continue;
+      throw new Error(
+        `PostgreSQL has ${name} = ${value}; turn it ${expected} or omit --database-url`,
+      );
     }
     const [version] = (await query(url, "show server_version")).split(" ");
     return `PostgreSQL ${version}`;
@@ -136,7 +144,7 @@ async function createStorage(
     }
     case "redis":
       return {
-        location: `${redisUrlOf(options)}#${name}`,
+        location: `${options.redisUrl}#${name}`,
         remove: () => removeQueue(options, name),
       };
     case "sqlite": {
@@ -156,13 +164,6 @@ function removeQueue(options: Servers, name: string): Promise<void> {
 
 function withRedis<T>(options: Servers, use: (redis: Redis) => Promise<T>): Promise<T> {
   const client = peerLoader(options.peersFolder)("ioredis");
-  const redis: Redis = new client.Redis(redisUrlOf(options), { retryStrategy: () => null });
+  const redis: Redis = new client.Redis(options.redisUrl, { retryStrategy: () => null });
   return use(redis).finally(() => redis.disconnect());
-}
-
-function redisUrlOf({ redisUrl }: Servers): string {
-  if (redisUrl) return redisUrl;
-  throw new Error(
-    "no Redis server; install redis-server and use npm run bench, or leave bullmq out of --libraries",
-  );
 }

@@ -1,16 +1,15 @@
 // The benchmark's side of the long-running worker processes in tasks/serve.ts.
-import { fork } from "node:child_process";
-import { once } from "node:events";
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { isPostgres } from "./libraries/library.ts";
-import { assign, type Bench, runTask, type Subject, TIMEOUT_MS } from "./measure.ts";
+import { assign, type Bench, compileCacheOf, deadline, runTask, type Subject } from "./measure.ts";
+import { startProcess } from "./processes.ts";
 import { query } from "./storage.ts";
 import type { Load } from "./tasks/load.ts";
 import type { Command, Reading } from "./tasks/serve.ts";
 import type { Serve } from "./tasks/task.ts";
 import { TASK_PROGRAM } from "./tasks/task.ts";
 
-export const SLOTS = 50;
 export const HANDLER_MS = 25;
 export const ROUND_TRIP_MS = 2;
 /** Covers the Jobs that run while other processes are still starting. */
@@ -106,35 +105,13 @@ function forkWorker(
 ): Workers & { readonly ready: Promise<unknown> } {
   const profiled = task.processIndex === 0 ? bench : { ...bench, profileFolder: undefined };
   const assignment = assign(profiled, subject, { ...task, kind: "serve" });
-  const child = fork(TASK_PROGRAM, [JSON.stringify(assignment)], {
-    execArgv: [],
-    stdio: ["ignore", "ignore", "inherit", "ipc"],
-  });
-  const exited = once(child, "exit");
-  const reply = (): Promise<Reading> =>
-    Promise.race([
-      once(child, "message", { signal: bench.signal }).then(([reading]) => reading),
-      exited.then(([code, signal]) => {
-        throw new Error(`the measured process failed: ${signal ?? `exit code ${code}`}`);
-      }),
-      timeout(),
-    ]);
+  const options = { compileCache: compileCacheOf(bench) };
+  const { receive, ask, kill } = startProcess(TASK_PROGRAM, [JSON.stringify(assignment)], options);
   return {
-    ready: reply(),
-    send(command) {
-      if (child.connected) child.send(command);
-      return reply();
-    },
-    async kill() {
-      child.kill("SIGKILL");
-      await exited;
-    },
+    ready: receive(deadline(bench)),
+    send: (command) => ask(command, deadline(bench)),
+    kill,
   };
-}
-
-async function timeout(): Promise<never> {
-  await sleep(TIMEOUT_MS, undefined, { ref: false });
-  throw new Error(`the measured process did not reply within ${TIMEOUT_MS / 1000} s`);
 }
 
 function sum(readings: readonly Reading[]): Reading {

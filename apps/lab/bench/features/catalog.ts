@@ -1,4 +1,4 @@
-import type { Feature, Section } from "./feature.ts";
+import type { Feature, Topic } from "./feature.ts";
 import { backlogs } from "./rows/backlogs.ts";
 import { enqueues } from "./rows/enqueues.ts";
 import { integrations } from "./rows/integrations.ts";
@@ -7,7 +7,7 @@ import { management } from "./rows/management.ts";
 import { schedules } from "./rows/schedules.ts";
 import { steps } from "./rows/steps.ts";
 
-export const SECTIONS: readonly Section[] = [
+export const TOPICS: readonly Topic[] = [
   latencies,
   steps,
   backlogs,
@@ -17,4 +17,4 @@ export const SECTIONS: readonly Section[] = [
   integrations,
 ];
 
-export const FEATURES: readonly Feature[] = SECTIONS.flatMap(({ features }) => features);
+export const FEATURES: readonly Feature[] = TOPICS.flatMap(({ features }) => features);

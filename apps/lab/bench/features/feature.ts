@@ -2,7 +2,6 @@ import type { Trial } from "./trial.ts";
 
 export type Store = "postgres" | "sqlite" | "memory";
 export type Peer = "bullmq" | "pgBoss" | "graphile" | "dbos";
-export type System = Store | Peer;
 
 /** Sets a feature up, times it once with `trial`, and throws if the result is wrong. */
 export type Measure = (trial: Trial) => Promise<unknown>;
@@ -16,42 +15,45 @@ export interface Feature extends Partial<Record<Peer, Measure>> {
   readonly size: number;
   /** By default PostgreSQL and SQLite. */
   readonly stores?: readonly Store[];
-  /** The row whose time this one is also expressed in. */
+  /** The row of the same topic whose time this one is also expressed in. */
   readonly yardstick?: string;
   /** Gives each measurement a process that has run nothing yet. */
   readonly isCold?: boolean;
   readonly mesh: Measure;
 }
 
-export interface Section {
+/** The rows of one section of the page. */
+export interface Topic {
   readonly name: string;
   readonly heading: string;
   readonly note: string;
   readonly features: readonly Feature[];
 }
 
-export const PEER_TITLES: Readonly<Record<Peer, string>> = {
-  bullmq: "BullMQ",
-  pgBoss: "pg-boss",
-  graphile: "graphile-worker",
-  dbos: "DBOS",
+/** The library for each store of a row. */
+const STORES: Readonly<Record<Store, string>> = {
+  postgres: "mesh",
+  sqlite: "mesh-sqlite",
+  memory: "mesh-memory",
 };
 
-export const PEER_VERSIONS = {
-  "@dbos-inc/dbos-sdk": "5.3.0",
-  bullmq: "6.9.14",
-  "graphile-worker": "0.18.1",
-  ioredis: "6.2.0",
-  "pg-boss": "12.45.0",
-} as const;
+/** The field of a row for each peer's library. */
+const PEERS: Readonly<Record<string, Peer>> = {
+  bullmq: "bullmq",
+  "pg-boss": "pgBoss",
+  "graphile-worker": "graphile",
+  dbos: "dbos",
+};
 
-/** The Jobs that every worker runs at a time. */
-export const SLOTS = 50;
-
-export function storesOf(feature: Feature): readonly Store[] {
-  return feature.stores ?? ["postgres", "sqlite"];
+export function librariesOf(feature: Feature): readonly string[] {
+  const { stores = ["postgres", "sqlite"] } = feature;
+  return [...stores.map((store) => STORES[store]), ...peersOf(feature)];
 }
 
-export function peersOf(feature: Feature): readonly Peer[] {
-  return (Object.keys(PEER_TITLES) as Peer[]).filter((peer) => feature[peer]);
+export function peersOf(feature: Feature): readonly string[] {
+  return Object.keys(PEERS).filter((library) => measureOf(feature, library));
+}
+
+export function measureOf(feature: Feature, library: string): Measure | undefined {
+  return feature[PEERS[library] ?? "mesh"];
 }

@@ -4,15 +4,9 @@ import { subscribe } from "node:diagnostics_channel";
 import { EventEmitter, once } from "node:events";
 import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import { isPostgres, type Place } from "../libraries/library.ts";
 import { median } from "../report/tables.ts";
-import type { System } from "./feature.ts";
-
-export interface Target {
-  readonly system: System;
-  /** The URL or file of storage that has its tables and no Jobs. */
-  readonly location: string;
-  readonly peersFolder: string;
-}
+import { now } from "../tasks/stopwatch.ts";
 
 /** Totals of a process, or the figures of one unit. */
 export type Usage = Readonly<Record<"ms" | "roundTrips" | "kilobytes", number>>;
@@ -30,10 +24,9 @@ export interface Caller {
   usage(): Promise<Usage>;
 }
 
-export interface Trial extends Target {
+/** One measurement of a row, on storage that has its tables and no Jobs. */
+export interface Trial extends Place {
   readonly size: number;
-  /** What is added to this is closed after the measurement. */
-  readonly cleanup: AsyncDisposableStack;
   /** Records the time of `run`, divided by `units`, which is the size by default. */
   time<T>(run: () => Promise<T>, units?: number): Promise<T>;
   /** Records the mean time of `count` calls, one after the other. */
@@ -41,7 +34,7 @@ export interface Trial extends Target {
   /** Records the median of the milliseconds that `turn` returns, with a pause before each turn. */
   latency(turn: (index: number) => Promise<number>, count?: number): Promise<void>;
   /**
-   * Calls `run` in another process, with that process's client of the system. Only the text of
+   * Calls `run` in another process, with that process's client of the library. Only the text of
    * `run` is sent, so it can use nothing but its parameters.
    */
   remote<Client, Args extends unknown[], T>(
@@ -59,7 +52,7 @@ const PAUSE_MS = 4;
 
 /** Runs `measure`, and returns the figures that it has recorded. */
 export async function runTrial(
-  target: Target & Pick<Trial, "size" | "cleanup">,
+  target: Place & Pick<Trial, "size">,
   caller: Caller,
   measure: (trial: Trial) => Promise<unknown>,
 ): Promise<Usage> {
@@ -92,16 +85,11 @@ export async function runTrial(
     sql: caller.sql,
     async connect() {
       await caller.call("() => {}", []);
-      if (target.location.startsWith("postgres:")) await caller.sql("select");
+      if (isPostgres(target.location)) await caller.sql("select");
     },
   });
   assert(recorded, "the row has timed nothing");
   return recorded;
-}
-
-/** Milliseconds on a clock that all processes of the machine share. */
-export function now(): number {
-  return Number(process.hrtime.bigint()) / 1e6;
 }
 
 export async function timeCall<T>(run: () => Promise<T>): Promise<Call<T>> {

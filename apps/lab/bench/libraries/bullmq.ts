@@ -1,25 +1,32 @@
+import { counter, list, type Trial } from "../features/trial.ts";
 import { peerLoader } from "../peers.ts";
 import {
   abort,
   isPostgres,
   type Job,
   type Library,
+  type Place,
   type Queue,
   type Setup,
+  SLOTS,
   STEADY_POOL_SIZE,
+  type Target,
 } from "./library.ts";
 
 export const bullmq: Library = {
   title: "BullMQ on Redis",
   storage: "redis",
+  packages: ["bullmq", "ioredis"],
   settings: { workers: 1, removeOnComplete: 0, slotsPerWorker: 5 },
   supports: ({ groups }) => groups === undefined,
-  open,
+  openQueue,
+  client,
 };
 
 export const bullmqPostgres: Library = {
   title: "BullMQ on PostgreSQL",
   storage: "postgres",
+  packages: ["bullmq", "ioredis", "pg"],
   settings: {
     ...bullmq.settings,
     // A `Worker` fills all its slots, one commit at a time, before it runs the first Job.
@@ -32,22 +39,40 @@ export const bullmqPostgres: Library = {
   },
   // Every steady worker would need a pool and a listener for each limited handler.
   supports: ({ groups, globalLimit, steadyRole }) => !groups && !(globalLimit && steadyRole),
-  open,
+  openQueue,
 };
 
-interface BullJob {
+export interface BullJob<Data = number> {
   readonly name: string;
-  readonly data: Job["input"];
+  readonly data: Data;
   readonly attemptsMade: number;
+  readonly attemptsStarted: number;
+  log(line: string): Promise<unknown>;
+  updateProgress(progress: object): Promise<void>;
+  moveToDelayed(at: number, token: string): Promise<void>;
   getChildrenValues(): Promise<object>;
+  waitUntilFinished(events: unknown): Promise<unknown>;
 }
 
-async function open({ location, peersFolder, handlers, settings, load }: Setup): Promise<Queue> {
+export interface BullClient {
+  readonly queue: { add(name: string, data?: unknown): Promise<BullJob> };
+  readonly events: unknown;
+}
+
+type Handler = (job: BullJob, token: string) => unknown;
+
+/** Returns BullMQ's classes for the target's storage, its URL, and the name of its queue. */
+function locate({ location, peersFolder }: Target) {
   const peer = peerLoader(peersFolder)("bullmq");
-  const { FlowProducer, Queue, Worker } = isPostgres(location)
-    ? peer.withBackend(peer.createPostgresBackend)
-    : peer;
-  const [url, prefix = "bench"] = location.split("#");
+  const classes = isPostgres(location) ? peer.withBackend(peer.createPostgresBackend) : peer;
+  const [url, name = "bench"] = location.split("#");
+  return { classes, url, name };
+}
+
+async function openQueue(setup: Setup): Promise<Queue> {
+  const { location, handlers, settings, load } = setup;
+  const { classes, url, name: prefix } = locate(setup);
+  const { FlowProducer, Queue, Worker } = classes;
   const { workers = 1, slotsPerWorker = 1, poolSize = 1, removeOnComplete, drainDelay } = settings;
   // On PostgreSQL, each `Queue` and `Worker` has its own pool, and a `Worker` also has a listener.
   const connectionOf = (max: number, migrate: boolean): object =>
@@ -70,13 +95,13 @@ async function open({ location, peersFolder, handlers, settings, load }: Setup):
   await queue?.waitUntilReady();
   const flows = load.hasParent ? new FlowProducer({ connection }).on("error", abort) : undefined;
   await flows?.waitUntilReady();
-  let parent = async (_: BullJob): Promise<void> => {};
+  let parent = async (_: BullJob<Job["input"]>): Promise<void> => {};
 
   const retention = removeOnComplete ? { removeOnComplete: { count: 0 } } : {};
   const attempts = load.failEvery ? 2 : undefined;
   const entryOf = ({ work: name, input: data, priority }: Job): object =>
     priority || attempts ? { name, data, opts: { priority, attempts } } : { name, data };
-  const dispatch = (job: BullJob): unknown =>
+  const dispatch = (job: BullJob<Job["input"]>): unknown =>
     job.name === "parent" ? parent(job) : handlers[job.name]?.(job.data, job.attemptsMade + 1);
   const workerSize = (slots: number): number => {
     // Every idle `Worker` queries after a notification, so one is cheapest on a nearly empty queue.
@@ -118,4 +143,80 @@ async function open({ location, peersFolder, handlers, settings, load }: Setup):
     countSucceeded: () => queue.getCompletedCount(),
     isDrained: async () => (await queue.getJobCountByTypes("waiting", "active", "failed")) === 0,
   };
+}
+
+/** Returns a ready instance of one of BullMQ's classes, for the trial's queue. */
+export async function open(place: Place, className: string, handler?: Handler, options?: object) {
+  const { classes, url, name } = locate(place);
+  const leading = { FlowProducer: [], Worker: [name, handler] }[className] ?? [name];
+  const instance = new classes[className](...leading, { connection: { url }, ...options });
+  place.cleanup.defer(() => instance.close(true));
+  await instance.waitUntilReady();
+  return instance;
+}
+
+export async function client(place: Place): Promise<BullClient> {
+  const queue = await open(place, "Queue");
+  return { queue, events: await open(place, "QueueEvents", undefined, { lastEventId: "0" }) };
+}
+
+export async function start(place: Place, handler: Handler, options?: object) {
+  const succeeded = counter();
+  const run: Handler = async (job, token) => handler(job, token);
+  const worker = await open(place, "Worker", run, { concurrency: SLOTS, ...options });
+  worker.on("completed", succeeded.add);
+  return { queue: await open(place, "Queue"), worker, succeeded };
+}
+
+export function jobs({ size }: Trial, optionsAt: (index: number) => object = () => ({})): object[] {
+  return list(size, (index) => ({ name: "w", data: index, opts: optionsAt(index) }));
+}
+
+/** Times Jobs from `addBulk` until each has stored a success. */
+export async function drain(
+  trial: Trial,
+  handler: Handler,
+  optionsAt?: (index: number) => object,
+  workerOptions?: object,
+): Promise<void> {
+  const { queue, succeeded } = await start(trial, handler, workerOptions);
+  const bulk = jobs(trial, optionsAt);
+  await trial.time(() => Promise.all([queue.addBulk(bulk), succeeded.reached(trial.size)]));
+}
+
+export interface Flow {
+  readonly name?: string;
+  readonly children?: readonly Flow[];
+}
+
+/** Times trees of Jobs until `successes` of their Jobs have succeeded. */
+export async function runFlows(
+  trial: Trial,
+  trees: readonly Flow[],
+  successes: number,
+  handler: Handler = () => {},
+): Promise<void> {
+  const { queue, succeeded } = await start(trial, handler);
+  const producer = await open(trial, "FlowProducer");
+  const inQueue = ({ name = "w", children }: Flow): object => ({
+    name,
+    queueName: queue.name,
+    children: children?.map(inQueue),
+  });
+  const flows = trees.map(inQueue);
+  await trial.time(() => Promise.all([producer.addBulk(flows), succeeded.reached(successes)]));
+}
+
+/** Returns a queue without a worker, whose Jobs have all run once with `handler`. */
+export async function withHistory(trial: Trial, handler: Handler = () => {}) {
+  const { queue, worker, succeeded: ended } = await start(trial, handler);
+  worker.on("failed", ended.add);
+  await Promise.all([queue.addBulk(jobs(trial)), ended.reached(trial.size)]);
+  await worker.close(true);
+  return queue;
+}
+
+/** Returns the options of a Job that replaces the pending one with this key. */
+export function debounced(id: string, ms: number): object {
+  return { delay: ms, deduplication: { id, ttl: ms, extend: true, replace: true } };
 }

@@ -1,8 +1,18 @@
-import { SLOTS } from "../features/feature.ts";
 import { repeat, type Trial } from "../features/trial.ts";
 import { peerLoader } from "../peers.ts";
+import { forEachIndex } from "../tasks/load.ts";
+import { type Library, type Place, SLOTS } from "./library.ts";
 
-type Place = Pick<Trial, "location" | "peersFolder" | "cleanup">;
+export const dbos: Library = {
+  title: "DBOS",
+  storage: "postgres",
+  packages: ["@dbos-inc/dbos-sdk"],
+  settings: {},
+  client,
+  install: ({ location, peersFolder }) =>
+    peerLoader(peersFolder)("@dbos-inc/dbos-sdk").DBOS.migrate(location),
+};
+
 type Workflow = () => Promise<unknown>;
 
 interface Handle {
@@ -21,11 +31,7 @@ export interface Dbos extends DbosClient {
   startWorkflow(workflow: Workflow): () => Promise<Handle>;
 }
 
-export function install({ location, peersFolder }: Place): Promise<void> {
-  return peerLoader(peersFolder)("@dbos-inc/dbos-sdk").DBOS.migrate(location);
-}
-
-export async function client({ location, peersFolder, cleanup }: Place): Promise<DbosClient> {
+async function client({ location, peersFolder, cleanup }: Place): Promise<DbosClient> {
   const { DBOSClient } = peerLoader(peersFolder)("@dbos-inc/dbos-sdk");
   const opened = await DBOSClient.create({ systemDatabaseUrl: location });
   cleanup.defer(() => opened.destroy());
@@ -65,9 +71,5 @@ export async function loop(
 /** Times workflows that are called directly, which is faster than a queue of DBOS, as that polls. */
 export async function drain(trial: Trial, main: (dbos: Dbos) => Promise<unknown>): Promise<void> {
   const { workflow } = await start(trial, main);
-  let left = trial.size;
-  const slot = async (): Promise<void> => {
-    while (left-- > 0) await workflow();
-  };
-  await trial.time(() => Promise.all(Array.from({ length: SLOTS }, slot)));
+  await trial.time(() => forEachIndex(trial.size, SLOTS, () => workflow()));
 }

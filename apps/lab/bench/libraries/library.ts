@@ -1,4 +1,5 @@
 import type pg from "pg";
+import type { Package } from "../peers.ts";
 
 export interface Job {
   readonly work: string;
@@ -9,6 +10,9 @@ export interface Job {
 
 /** The message of the errors that a workload throws on purpose. */
 export const PLANNED_FAILURE = "planned failure";
+
+/** The Jobs that a worker runs at a time, unless a workload says otherwise. */
+export const SLOTS = 50;
 
 /** With a listener each, 32 such pools and the producer's fit in the server's 250 connections. */
 export const STEADY_POOL_SIZE = 5;
@@ -63,6 +67,12 @@ export interface Target {
   readonly settings: Readonly<Record<string, number>>;
 }
 
+/** A target in a process that outlives the measurement. */
+export interface Place extends Target {
+  /** What is added to this is closed after the measurement. */
+  readonly cleanup: AsyncDisposableStack;
+}
+
 export interface Setup extends Target {
   readonly load: FlowLoad;
   readonly handlers: Readonly<Record<string, Handler>>;
@@ -88,11 +98,17 @@ export interface Queue {
 export interface Library {
   readonly title: string;
   readonly storage: "postgres" | "redis" | "sqlite";
-  /** Tunable values, which `--set` overrides. */
+  readonly packages: readonly Package[];
+  /** Tunable values of its queue, which `--set` overrides. */
   readonly settings: Target["settings"];
   /** Whether it has the features that a load uses. Without this method it has all. */
   supports?(load: FlowLoad): boolean;
-  open(setup: Setup): Promise<Queue>;
+  /** Opens the queue that tasks use. A library that only features measure has none. */
+  openQueue?(setup: Setup): Promise<Queue>;
+  /** Returns the client that a feature's caller in another process uses. */
+  client?(place: Place): Promise<unknown>;
+  /** Creates its tables before a feature is measured. By default `client` does. */
+  install?(place: Place): Promise<unknown>;
 }
 
 export async function isEmpty(observer: pg.Pool, query: string): Promise<boolean> {

@@ -1,6 +1,8 @@
+import assert from "node:assert/strict";
+import { createRequire } from "node:module";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import type {
+  EnqueuedJob,
   FlowLimits,
   HandlerContext,
   JobHandlers,
@@ -9,6 +11,7 @@ import type {
   Store,
 } from "@mesh/scheduler";
 import pg from "pg";
+import { type Counter, counter, list, type Trial } from "../features/trial.ts";
 import {
   type FlowLoad,
   isEmpty,
@@ -16,27 +19,43 @@ import {
   type Job,
   type Library,
   PLANNED_FAILURE,
+  type Place,
   type Setup,
+  SLOTS,
   STEADY_POOL_SIZE,
   type Target,
 } from "./library.ts";
 
-/** Older builds have no `enqueueMany`. */
-type AnyBuild = Pick<Scheduler, "enqueue" | "start" | "counts"> & {
-  enqueueMany?(jobs: readonly Job[]): Promise<unknown>;
-};
+interface Entries {
+  readonly index: typeof import("@mesh/scheduler");
+  readonly postgres: typeof import("@mesh/scheduler/postgres");
+  readonly sqlite: typeof import("@mesh/scheduler/sqlite");
+}
+
+type Options = Omit<SchedulerOptions<JobHandlers>, "store" | "work"> & { now?: () => number };
+
+export type Mesh = Scheduler<JobHandlers>;
+export type NewJob = EnqueuedJob & { readonly work: string };
+
+export interface Opened {
+  readonly scheduler: Mesh;
+  /** Counts the stored successes. */
+  readonly succeeded: Counter;
+}
 
 const DAILY = { starts: 1, perSeconds: 86_400 };
 
-/** The open PostgreSQL connections of the stores in this process. */
+/** The open PostgreSQL connections of the pools in this process. */
 const connections = new Set<pg.PoolClient>();
 
 export const mesh: Library = {
   title: "Mesh",
   storage: "postgres",
+  packages: [],
   // A `prefetch` of 0 leaves the option out.
   settings: { poolSize: 10, steadyPoolSize: STEADY_POOL_SIZE, prefetch: 0 },
-  async open(setup) {
+  client,
+  async openQueue(setup) {
     let succeeded = 0;
     let parent = async (_: HandlerContext): Promise<void> => {};
     const scheduler = await openScheduler(setup, {
@@ -51,6 +70,7 @@ export const mesh: Library = {
       },
     });
     const enqueue = (job: Job): Promise<unknown> => scheduler.enqueue(job);
+    // Older builds have no `enqueueMany`.
     const enqueueMany = (jobs: readonly Job[]): Promise<unknown> =>
       scheduler.enqueueMany?.(jobs) ?? Promise.all(jobs.map(enqueue));
     return {
@@ -102,6 +122,9 @@ export const meshSqlite: Library = {
   settings: {},
 };
 
+/** The test scheduler, which does not use the file that it is given. */
+export const meshMemory: Library = { title: "Mesh", storage: "sqlite", packages: [], settings: {} };
+
 /** A definition is a plain object: `defineWork` only infers its types. */
 export function workOf({ handlers, load }: Pick<Setup, "handlers" | "load">): JobHandlers {
   const limits = limitsOf(load);
@@ -141,25 +164,141 @@ export async function openScheduler(
   target: Target,
   options: Omit<SchedulerOptions<JobHandlers>, "store">,
   now?: () => number,
-): Promise<AnyBuild> {
-  const entry: typeof import("@mesh/scheduler") = await import(entryUrl(target, "index"));
-  const scheduler = entry.createScheduler({ ...options, store: await openStore(target, now) });
+): Promise<Mesh> {
+  const scheduler = schedulerOf(target, options, now);
   await scheduler.schedules();
   return scheduler;
 }
 
-async function openStore(target: Target, now?: () => number): Promise<Store> {
-  if (!isPostgres(target.location)) {
-    const { sqliteStore } = await import(entryUrl(target, "sqlite"));
-    return sqliteStore(target.location, { now });
-  }
-  const { postgresStore } = await import(entryUrl(target, "postgres"));
-  const pool = new pg.Pool({ connectionString: target.location, max: target.settings.poolSize });
-  pool.on("connect", (client) => connections.add(client));
-  pool.on("remove", (client) => connections.delete(client));
-  return postgresStore(pool, { now });
+function schedulerOf(
+  target: Target,
+  options: Omit<SchedulerOptions<JobHandlers>, "store">,
+  now?: () => number,
+): Mesh {
+  return entryOf(target, "index").createScheduler({ ...options, store: storeOf(target, now) });
 }
 
-function entryUrl({ meshFolder }: Target, entry: string): string {
-  return pathToFileURL(join(meshFolder, `packages/scheduler/dist/${entry}.js`)).href;
+export function storeOf(target: Target, now?: () => number): Store {
+  return isPostgres(target.location)
+    ? entryOf(target, "postgres").postgresStore(poolOf(target), { now })
+    : entryOf(target, "sqlite").sqliteStore(target.location, { now });
+}
+
+/** Returns a pool that ends with the target's `cleanup`, or else with the process. */
+export function poolOf({ location, settings, cleanup }: Target & Partial<Place>): pg.Pool {
+  const pool = new pg.Pool({ connectionString: location, max: settings.poolSize });
+  pool.on("connect", (connection) => connections.add(connection));
+  pool.on("remove", (connection) => connections.delete(connection));
+  // Dropping the database can overtake the end of a connection.
+  if (cleanup) pool.on("error", () => {});
+  cleanup?.defer(() => pool.end());
+  return pool;
+}
+
+/** Loads an entry point of the build in `meshFolder`. */
+function entryOf<Name extends keyof Entries>({ meshFolder }: Target, name: Name): Entries[Name] {
+  const path = join(meshFolder, `packages/scheduler/dist/${name}.js`);
+  return createRequire(import.meta.url)(path);
+}
+
+/** Returns a scheduler that has not touched its store yet. */
+export function create(place: Place, work: JobHandlers, { now, ...rest }: Options = {}): Opened {
+  const succeeded = counter();
+  const onEvent: Options["onEvent"] = ({ type }) => {
+    if (type === "job.succeeded") succeeded.add();
+  };
+  const scheduler = schedulerOf(place, { ...rest, work, onEvent }, now);
+  place.cleanup.defer(async () => void (await scheduler.stop({ drainSeconds: 0 })));
+  return { scheduler, succeeded };
+}
+
+/** Returns a scheduler with an open store and no worker. */
+export async function client(
+  place: Place,
+  work: JobHandlers = {},
+  options?: Options,
+): Promise<Mesh> {
+  const { scheduler } = create(place, work, options);
+  await scheduler.schedules();
+  return scheduler;
+}
+
+export async function start(place: Place, work: JobHandlers, options?: Options): Promise<Opened> {
+  const opened = create(place, work, options);
+  await opened.scheduler.start({ concurrency: SLOTS });
+  return opened;
+}
+
+/** Times Jobs of the handler `w`, from `enqueueMany` until each has stored a success. */
+export async function drain(
+  trial: Trial,
+  w: JobHandlers[string],
+  fieldsAt: (index: number) => Partial<NewJob> = () => ({}),
+): Promise<Mesh> {
+  const jobs = list(trial.size, (index) => ({ work: "w", input: index, ...fieldsAt(index) }));
+  return run(trial, { w }, jobs);
+}
+
+/** Times `jobs`, from `enqueueMany` until `successes` Jobs have succeeded. */
+export async function run(
+  trial: Trial,
+  work: JobHandlers,
+  jobs: readonly NewJob[],
+  successes = jobs.length,
+): Promise<Mesh> {
+  const { scheduler, succeeded } = await start(trial, work);
+  await trial.time(() => Promise.all([scheduler.enqueueMany(jobs), succeeded.reached(successes)]));
+  return scheduler;
+}
+
+/** Stores as many Jobs of the handler `w` as the size says, with the ids `j0`, `j1` and so on. */
+export async function seed(
+  { size }: Trial,
+  scheduler: Mesh,
+  fieldsAt: (index: number) => Partial<NewJob> = () => ({}),
+): Promise<void> {
+  const jobs = list(size, (i) => ({ work: "w", id: `j${i}`, input: { i }, ...fieldsAt(i) }));
+  for (let from = 0; from < size; from += 10_000) {
+    await scheduler.enqueueMany(jobs.slice(from, from + 10_000));
+  }
+}
+
+/** Returns a scheduler whose seeded Jobs have all run with the handler `w`. */
+export async function withHistory(
+  trial: Trial,
+  w: JobHandlers[string] = () => {},
+  fieldsAt?: (index: number) => Partial<NewJob>,
+): Promise<Mesh> {
+  const scheduler = await client(trial, { w }, { authorize: () => true });
+  await seed(trial, scheduler, fieldsAt);
+  await scheduler.runDue({ concurrency: 200 });
+  // A real history has been analyzed by autovacuum.
+  if (isPostgres(trial.location)) await poolOf(trial).query("analyze");
+  return scheduler;
+}
+
+export async function expectCount(
+  scheduler: Mesh,
+  status: "pending" | "succeeded" | "cancelled",
+  count: number,
+): Promise<void> {
+  assert.equal((await scheduler.counts()).w?.[status] ?? 0, count);
+}
+
+export function fail(): never {
+  throw new Error(PLANNED_FAILURE);
+}
+
+export async function inTransaction(
+  pool: pg.Pool,
+  run: (client: pg.PoolClient) => Promise<unknown>,
+): Promise<void> {
+  const connection = await pool.connect();
+  try {
+    await connection.query("begin");
+    await run(connection);
+    await connection.query("commit");
+  } finally {
+    connection.release();
+  }
 }

@@ -5,9 +5,11 @@ import {
   isEmpty,
   type Job,
   type Library,
+  type Place,
   type Queue,
   type Setup,
   STEADY_POOL_SIZE,
+  type Target,
 } from "./library.ts";
 
 const QUEUE = "bench";
@@ -15,6 +17,7 @@ const QUEUE = "bench";
 export const pgBoss: Library = {
   title: "pg-boss",
   storage: "postgres",
+  packages: ["pg-boss"],
   settings: {
     batchSize: 4000,
     groupBatchSize: 500,
@@ -25,46 +28,67 @@ export const pgBoss: Library = {
     steadyBatchSize: 10,
     steadyLocalConcurrency: 1,
   },
-  async open(setup) {
-    if (setup.load.steadyRole) return openSteady(setup);
-    const { location, peersFolder, handlers, settings, observer, load } = setup;
-    const { groups } = load;
-    const { PgBoss } = peerLoader(peersFolder)("pg-boss");
-    const { batchSize, localConcurrency } = fetchOptions(settings, groups !== undefined);
-    const { poolSize } = settings;
-    const boss = new PgBoss({ connectionString: location, max: poolSize }).on("error", abort);
-    await boss.start();
-    await boss.createQueue(QUEUE, load.isOrdered ? { policy: "key_strict_fifo" } : {});
-    const options = {
-      batchSize,
-      ...(groups && { groupConcurrency: groups.limit }),
-      localConcurrency,
-      burstWhenBatchFull: true,
-      pollingIntervalSeconds: 0.5,
-    };
-    const queue: Queue = {
-      enqueue: (job) => boss.send(QUEUE, job),
-      enqueueMany: (jobs) =>
-        boss.insert(
-          QUEUE,
-          jobs.map((data) => (groups ? { data, group: { id: data.group } } : { data })),
-        ),
-      start: (concurrency) =>
-        boss.work(QUEUE, options, (batch: readonly { data: Job }[]) =>
-          forEachIndex(batch.length, Math.ceil(concurrency / localConcurrency), (index) => {
-            const job = batch[index]?.data;
-            return job && handlers[job.work]?.(job.input);
-          }),
-        ),
-      isDrained: () =>
-        isEmpty(
-          observer,
-          `select from pgboss.job where name = '${QUEUE}' and state <> 'completed'`,
-        ),
-    };
-    return load.handlerMs ? { ...queue, ...timedOperations(boss, setup) } : queue;
-  },
+  openQueue,
+  client,
 };
+
+export interface BossClient {
+  insert(queue: string, jobs: readonly object[]): Promise<unknown>;
+}
+
+/** Returns an instance that has not connected yet. */
+export function create(place: Place) {
+  const boss = construct(place).on("error", () => {});
+  place.cleanup.defer(() => boss.stop({ graceful: false }));
+  return boss;
+}
+
+/** Returns a started instance with the queue `w`. */
+export async function client(place: Place) {
+  const boss = await create(place).start();
+  await boss.createQueue("w");
+  return boss;
+}
+
+function construct({ location, peersFolder }: Target, options: object = {}) {
+  const { PgBoss } = peerLoader(peersFolder)("pg-boss");
+  return new PgBoss({ connectionString: location, ...options });
+}
+
+async function openQueue(setup: Setup): Promise<Queue> {
+  if (setup.load.steadyRole) return openSteady(setup);
+  const { handlers, settings, observer, load } = setup;
+  const { groups } = load;
+  const { batchSize, localConcurrency } = fetchOptions(settings, groups !== undefined);
+  const boss = construct(setup, { max: settings.poolSize }).on("error", abort);
+  await boss.start();
+  await boss.createQueue(QUEUE, load.isOrdered ? { policy: "key_strict_fifo" } : {});
+  const options = {
+    batchSize,
+    ...(groups && { groupConcurrency: groups.limit }),
+    localConcurrency,
+    burstWhenBatchFull: true,
+    pollingIntervalSeconds: 0.5,
+  };
+  const queue: Queue = {
+    enqueue: (job) => boss.send(QUEUE, job),
+    enqueueMany: (jobs) =>
+      boss.insert(
+        QUEUE,
+        jobs.map((data) => (groups ? { data, group: { id: data.group } } : { data })),
+      ),
+    start: (concurrency) =>
+      boss.work(QUEUE, options, (batch: readonly { data: Job }[]) =>
+        forEachIndex(batch.length, Math.ceil(concurrency / localConcurrency), (index) => {
+          const job = batch[index]?.data;
+          return job && handlers[job.work]?.(job.input);
+        }),
+      ),
+    isDrained: () =>
+      isEmpty(observer, `select from pgboss.job where name = '${QUEUE}' and state <> 'completed'`),
+  };
+  return load.handlerMs ? { ...queue, ...timedOperations(boss, setup) } : queue;
+}
 
 interface FetchedJob {
   readonly id: string;
@@ -83,11 +107,9 @@ interface Boss {
  * queue per handler, a Job wakes few fetchers and never waits for the batch of another handler.
  */
 async function openSteady(setup: Setup): Promise<Queue> {
-  const { location, peersFolder, handlers, settings, observer, load } = setup;
-  const { PgBoss } = peerLoader(peersFolder)("pg-boss");
+  const { handlers, settings, observer, load } = setup;
   const isWorker = load.steadyRole === "worker";
-  const boss = new PgBoss({
-    connectionString: location,
+  const boss = construct(setup, {
     max: settings.poolSize,
     useListenNotify: isWorker,
     supervise: isWorker,

@@ -11,11 +11,12 @@ const YIELD_MS = 10;
 export const plainjob: Library = {
   title: "plainjob",
   storage: "sqlite",
+  packages: ["plainjob", "better-sqlite3"],
   settings: { pollMs: 10 },
-  open: openPlainjob,
+  openQueue,
 };
 
-async function openPlainjob({ location, peersFolder, handlers, settings }: Setup): Promise<Queue> {
+async function openQueue({ location, peersFolder, handlers, settings }: Setup): Promise<Queue> {
   const load = peerLoader(peersFolder);
   const { better, defineQueue, defineWorker, JobStatus } = load("plainjob");
   const Database = load("better-sqlite3");

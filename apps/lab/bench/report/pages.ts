@@ -1,55 +1,103 @@
 // The results pages: their sections in order, and the method that those share.
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { publishSection } from "../../../../packages/config/benchmark-page.mjs";
+import { SLOTS } from "../libraries/library.ts";
 import type { Section } from "../measure.ts";
 import { ROOT } from "../options.ts";
-import { SQLITE_VERSIONS, VERSIONS } from "../peers.ts";
+import { VERSIONS } from "../peers.ts";
 import { backlog } from "../sections/backlog.ts";
 import { badDays } from "../sections/bad-days.ts";
 import { children } from "../sections/children.ts";
 import { dashboard } from "../sections/dashboard.ts";
 import { empty, sqlite } from "../sections/empty.ts";
+import { featureSections } from "../sections/features.ts";
 import { manage } from "../sections/manage.ts";
 import { operations } from "../sections/operations.ts";
 import { ordinary, snapshot } from "../sections/ordinary.ts";
 import { transactions } from "../sections/transactions.ts";
 import { updatePage } from "./tables.ts";
 
-const COMPARISONS = [ordinary, backlog, empty, sqlite, children, badDays, snapshot];
+export interface Page {
+  /** The name of its file, without `.md`. */
+  readonly name: string;
+  readonly sections: readonly Section[];
+  /** The text before its sections. A page that other benchmarks also write to keeps its own. */
+  readonly introduction?: string;
+  /** Its PostgreSQL counts no statements, and syncs commits only with `--fsync`. */
+  readonly isFeatures?: boolean;
+}
 
-/** These share a page with the benchmarks of the other packages. */
-const OPERATIONS = [transactions, manage, dashboard, operations];
+const SCHEDULER_INTRODUCTION = `# The scheduler against its peers
 
-const INTRODUCTION = `# The scheduler against its peers
-
-To repeat a measurement, install PostgreSQL and Redis, and run \`npm run bench -w @mesh/scheduler -- FLAGS\` with the flags below it.
+To repeat a measurement, install PostgreSQL and Redis, and run \`npm run bench -w @mesh/lab -- FLAGS\` with the flags below it.
 
 Every library gets the same Jobs, in interleaved runs on the database's machine, and a figure is the median of those runs.
 Runs are short, so ignore small differences.
 A dash marks a missing feature.
 
-Mesh has its default options, and the peers are tuned for each workload: graphile-worker ${VERSIONS["graphile-worker"]}, pg-boss ${VERSIONS["pg-boss"]}, BullMQ ${VERSIONS.bullmq} and plainjob ${SQLITE_VERSIONS.plainjob}.
-Their settings are in \`packages/scheduler/bench/queue/libraries\`.
+Mesh has its default options, and the peers are tuned for each workload: graphile-worker ${VERSIONS["graphile-worker"]}, pg-boss ${VERSIONS["pg-boss"]}, BullMQ ${VERSIONS.bullmq} and plainjob ${VERSIONS.plainjob}.
+Their settings are in \`apps/lab/bench/libraries\`.
 PostgreSQL and SQLite sync every commit; Redis does not.
 Only graphile-worker deletes finished Jobs.`;
 
-export const SECTIONS: readonly Section[] = [...COMPARISONS, ...OPERATIONS];
+const FEATURES_INTRODUCTION = `# The scheduler's features
 
-/** Replaces a section's part of its page. */
+Each feature is timed at a usual size N and at ten times that, beside the fastest measured peer that has it.
+A cell such as 7.12 → 3.17 has the figure at N, and then that at ten times N.
+To repeat the measurements, install PostgreSQL and Redis, and run these commands in the repository's root:
+
+\`\`\`sh
+npm run bench -w @mesh/lab -- --sections features        # everything, and rewrite this page
+npm run bench -w @mesh/lab -- --sections steps --print   # print one section
+npm run bench -w @mesh/lab -- --workloads send           # print one row
+npm run bench -w @mesh/lab -- --help                     # the options, and the names of the rows
+\`\`\`
+
+| column | meaning |
+| --- | --- |
+| PostgreSQL, SQLite | Mesh's milliseconds per unit; a time that grows with N shows work that is not linear |
+| round trips, kB read | per unit on PostgreSQL, counted on the sockets of the worker and the caller, including background work; pipelined statements count once |
+| plain waits | the time on PostgreSQL, divided by that of \`plain-wait\`, or of \`plain-wait-remote\` if the caller is in another process |
+| fastest peer | the one that is fastest at ten times N: its milliseconds per unit, and its round trips if it uses PostgreSQL |
+| ratio | Mesh's time on PostgreSQL, divided by the peer's; below 1, Mesh is faster |
+
+A figure is the median of interleaved runs, each on new storage, and each run checks its result.
+Runs are short, so ignore small differences.
+A run includes the first use of its connections and statements, so the smaller size often takes longer per unit.
+Every worker has ${SLOTS} slots, and Mesh has its default options otherwise.
+The peers are BullMQ ${VERSIONS.bullmq} on Redis, and pg-boss ${VERSIONS["pg-boss"]}, graphile-worker ${VERSIONS["graphile-worker"]} and DBOS ${VERSIONS["@dbos-inc/dbos-sdk"]} on PostgreSQL.
+SQLite syncs every commit and Redis does not; PostgreSQL does so only with \`--fsync\`.
+The rows are defined in \`apps/lab/bench/features/rows\`, and the peers' settings in \`apps/lab/bench/libraries\`.`;
+
+export const PAGES: readonly Page[] = [
+  {
+    name: "scheduler",
+    sections: [ordinary, backlog, empty, sqlite, children, badDays, snapshot],
+    introduction: SCHEDULER_INTRODUCTION,
+  },
+  { name: "index", sections: [transactions, manage, dashboard, operations] },
+  {
+    name: "features",
+    sections: featureSections,
+    introduction: FEATURES_INTRODUCTION,
+    isFeatures: true,
+  },
+];
+
+/** Replaces the parts of a page that have the headings of `text`. */
 export function publish(
-  section: Section,
+  { name, sections, introduction }: Page,
   text: string,
   folder: string = join(ROOT, "docs/reference/benchmarks"),
 ): void {
-  const isComparison = COMPARISONS.includes(section);
-  const path = join(folder, isComparison ? "scheduler.md" : "index.md");
-  if (isComparison) {
-    const headings = COMPARISONS.flatMap(({ headings }) => headings);
-    const layout = { introduction: INTRODUCTION, headings };
-    writeFileSync(path, updatePage(readFileSync(path, "utf8"), text, layout));
-  } else {
+  const path = join(folder, `${name}.md`);
+  if (introduction === undefined) {
     publishSection(text, path);
+  } else {
+    const layout = { introduction, headings: sections.flatMap(({ headings }) => headings) };
+    writeFileSync(path, updatePage(readFileSync(path, "utf8"), text, layout));
   }
-  console.error(`updated ${section.name} in ${path}`);
+  console.error(`updated ${path}`);
 }

@@ -1,10 +1,15 @@
-import { figure } from "../measure.ts";
 import type { Sample } from "../tasks/stopwatch.ts";
 
 /** A page of results. Its other parts come from its sections. */
 export interface Layout {
   readonly introduction: string;
   readonly headings: readonly string[];
+}
+
+export function figure(sample: Sample, field: string): number {
+  const value = sample[field];
+  if (typeof value !== "number") throw new Error(`no ${field} in ${JSON.stringify(sample)}`);
+  return value;
 }
 
 export function median(samples: readonly Sample[], field = "perSecond"): number {

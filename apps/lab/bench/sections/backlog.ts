@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { libraryNamed } from "../libraries/catalog.ts";
+import { SLOTS } from "../libraries/library.ts";
 import { type Bench, type Case, interleave, type Section } from "../measure.ts";
-import { install, VERSIONS } from "../peers.ts";
 import { formatNumber, median, table } from "../report/tables.ts";
 import { type Fixtures, withFixtures } from "../storage.ts";
 import type { Load } from "../tasks/load.ts";
@@ -11,7 +11,6 @@ import {
   jobsFor,
   ROUND_TRIP_MS,
   ratesBetween,
-  SLOTS,
   seed,
   warmUp,
   withWorkers,
@@ -87,8 +86,7 @@ export const backlog: Section = {
     `--warm-up ${warmUpSeconds} --window ${windowSeconds}`,
   async run(bench) {
     const rows = ROWS.filter(({ name }) => bench.workloads.includes(name));
-    const libraries = LIBRARIES.filter((name) => bench.libraries.includes(name));
-    if (libraries.some((name) => name !== "mesh")) install(bench.peersFolder, VERSIONS);
+    const { libraries } = bench;
     const results = await withFixtures(bench, (fixtures) => {
       const cases = rows.flatMap((row) =>
         libraries

@@ -4,18 +4,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { libraryNamed } from "../libraries/catalog.ts";
+import { SLOTS } from "../libraries/library.ts";
 import {
   type Bench,
   type Case,
-  figure,
   interleave,
   runTask,
   type Section,
   type Subject,
   TIMEOUT_MS,
 } from "../measure.ts";
-import { install, VERSIONS } from "../peers.ts";
-import { formatNumber, ratio, summary, table } from "../report/tables.ts";
+import { figure, formatNumber, ratio, summary, table } from "../report/tables.ts";
 import { type Backlog, type Fixtures, query, withFixtures, withStorage } from "../storage.ts";
 import type { Load } from "../tasks/load.ts";
 import type { Obstacle } from "../tasks/obstacles.ts";
@@ -26,7 +25,6 @@ import {
   jobsFor,
   ROUND_TRIP_MS,
   ratesBetween,
-  SLOTS,
   seed,
   warmUp,
   withCounter,
@@ -84,6 +82,7 @@ export const badDays: Section = {
     "retention",
     ...KILL_ROWS.map(({ name }) => name),
   ],
+  libraries: ["mesh", "bullmq"],
   flags: ({ warmUpSeconds, windowSeconds, jobs, history }) =>
     `--warm-up ${warmUpSeconds} --window ${windowSeconds} --jobs ${jobs} --history ${history}`,
   run: (bench) =>
@@ -138,7 +137,7 @@ function situations(history: number): Situation[] {
 
 async function besideObstacles(bench: Bench, fixtures: Fixtures): Promise<string[]> {
   const rows = situations(bench.history).filter(({ name }) => bench.workloads.includes(name));
-  if (rows.length === 0) return [];
+  if (rows.length === 0 || !bench.libraries.includes("mesh")) return [];
   const caseOf = ({ name, workload, obstacle, change }: Omit<Situation, "title">): Case => {
     const jobs = jobsFor(bench, SLOTS, bench.windowSeconds + 1);
     const load = { ...WORKLOADS[workload], ...change, jobs, handlerMs: HANDLER_MS };
@@ -173,7 +172,7 @@ async function besideObstacles(bench: Bench, fixtures: Fixtures): Promise<string
 
 async function retention(bench: Bench, fixtures: Fixtures): Promise<string[]> {
   const name = "retention";
-  if (!bench.workloads.includes(name)) return [];
+  if (!bench.workloads.includes(name) || !bench.libraries.includes("mesh")) return [];
   const { jobs } = bench;
   const { roundTripMs, replicas, concurrency } = RETENTION;
   const waiting = backlogOf(bench, "waiting", { jobs });
@@ -240,7 +239,6 @@ async function repeatedByKill(bench: Bench, fixtures: Fixtures): Promise<string[
   const rows = KILL_ROWS.filter(({ name }) => bench.workloads.includes(name));
   if (rows.length === 0) return [];
   const columns = KILL_COLUMNS.filter(({ library }) => bench.libraries.includes(library));
-  if (bench.libraries.includes("bullmq")) install(bench.peersFolder, VERSIONS);
   const cases = rows.flatMap(({ name, handlerMs }) =>
     columns.map(({ title, library, prefetch }): Case => {
       const load = { jobs: handlerMs ? jobsFor(bench, SLOTS, 1) : bench.jobs, handlerMs };

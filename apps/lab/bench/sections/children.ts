@@ -1,6 +1,5 @@
 import { libraryNamed } from "../libraries/catalog.ts";
 import { type Bench, type Case, interleave, runTask, type Section } from "../measure.ts";
-import { install, VERSIONS } from "../peers.ts";
 import { formatNumber, summary, table } from "../report/tables.ts";
 import { withStorage } from "../storage.ts";
 
@@ -22,8 +21,7 @@ export const children: Section = {
   libraries: LIBRARIES,
   flags: (bench) => `--jobs ${jobsOf(bench)}`,
   async run(bench) {
-    const libraries = LIBRARIES.filter((name) => bench.libraries.includes(name));
-    if (libraries.includes("bullmq")) install(bench.peersFolder, VERSIONS);
+    const { libraries } = bench;
     const rows = ROWS.filter(({ name }) => bench.workloads.includes(name));
     const jobs = jobsOf(bench);
     const cases = rows.flatMap(({ name, hasParent }): Case[] => {

@@ -24,6 +24,7 @@ export const dashboard: Section = {
   name: "dashboard",
   headings: ["## Dashboard"],
   workloads: STORES.map(({ name }) => name),
+  libraries: ["mesh"],
   flags: ({ history }) => `--history ${history}`,
   async run(bench) {
     const stores: Measured[] = [];

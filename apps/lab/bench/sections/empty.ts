@@ -1,6 +1,5 @@
 import { libraryNamed } from "../libraries/catalog.ts";
 import { type Bench, type Case, interleave, measureWork, type Section } from "../measure.ts";
-import { install, SQLITE_VERSIONS, VERSIONS } from "../peers.ts";
 import { formatNumber, summary, table } from "../report/tables.ts";
 import { withStorage } from "../storage.ts";
 import { BULK_SIZE, CALLERS } from "../tasks/load.ts";
@@ -47,9 +46,7 @@ export const empty: Section = {
   workloads: ROWS.map(({ name }) => name),
   libraries: LIBRARIES,
   async run(bench) {
-    const libraries = LIBRARIES.filter((name) => bench.libraries.includes(name));
-    if (libraries.some((name) => name !== "mesh")) install(bench.peersFolder, VERSIONS);
-    const figures = await compare(bench, ROWS, libraries, CUTOFF_SECONDS);
+    const figures = await compare(bench, ROWS, CUTOFF_SECONDS);
     return [
       `Handlers that do nothing show the cost of the queue itself.`,
       `One worker with ${DRAIN.concurrency} slots runs them against a local database, until every completion is stored.`,
@@ -72,20 +69,14 @@ export const sqlite: Section = {
   workloads: SQLITE_ROWS.map(({ name }) => name),
   libraries: SQLITE_LIBRARIES,
   async run(bench) {
-    const libraries = SQLITE_LIBRARIES.filter((name) => bench.libraries.includes(name));
-    if (libraries.includes("plainjob")) install(bench.peersFolder, SQLITE_VERSIONS);
     // plainjob's producer starves its worker, so a cutoff would count almost none of the work done.
-    return [await compare(bench, SQLITE_ROWS, libraries)];
+    return [await compare(bench, SQLITE_ROWS)];
   },
 };
 
 /** Measures the selected rows and returns their table. */
-async function compare(
-  bench: Bench,
-  all: readonly Row[],
-  libraries: readonly string[],
-  cutoffSeconds?: number,
-): Promise<string> {
+async function compare(bench: Bench, all: readonly Row[], cutoffSeconds?: number): Promise<string> {
+  const { libraries } = bench;
   const rows = all.filter(({ name }) => bench.workloads.includes(name));
   const sourceOf = (row: Row): Row => rows.find(({ work }) => work === row.work) ?? row;
   const caseOf = ({ name, work }: Row, library: string): Case => ({

@@ -13,6 +13,7 @@ export const manage: Section = {
   name: "manage",
   headings: ["## Counting and listing Jobs"],
   workloads: STORES.map(({ name }) => name),
+  libraries: ["mesh"],
   flags: ({ history }) => `--history ${history}`,
   async run(bench) {
     const stores = STORES.filter(({ name }) => bench.workloads.includes(name));

@@ -1,8 +1,8 @@
 // Figures from the stand-alone programs in the measured checkout's bench folder.
 import { statSync } from "node:fs";
 import { join } from "node:path";
-import { type Bench, figure, interleave, runProgram, type Section } from "../measure.ts";
-import { summary, table } from "../report/tables.ts";
+import { type Bench, interleave, runProgram, type Section } from "../measure.ts";
+import { figure, summary, table } from "../report/tables.ts";
 import { query, withStorage } from "../storage.ts";
 import type { Sample } from "../tasks/stopwatch.ts";
 
@@ -63,6 +63,7 @@ export const operations: Section = {
   name: "operations",
   headings: ["## Schedules and catch-up"],
   workloads: WORKLOADS.map(({ name }) => name),
+  libraries: ["mesh"],
   flags: () => "",
   async run(bench) {
     const figures: string[][] = [];
@@ -92,7 +93,7 @@ export const operations: Section = {
 };
 
 function runScript(bench: Bench, script: string, ...args: string[]): Promise<Sample> {
-  return runProgram(bench, [join(bench.meshFolder, "packages/scheduler/bench", script), ...args]);
+  return runProgram(bench, join(bench.meshFolder, "packages/scheduler/bench", script), args);
 }
 
 async function storedBytes(store: StoreKind, location: string): Promise<number> {

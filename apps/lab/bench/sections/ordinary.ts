@@ -1,7 +1,6 @@
 import { libraryNamed } from "../libraries/catalog.ts";
-import { type Bench, type Case, figure, interleave, runTask, type Section } from "../measure.ts";
-import { install, VERSIONS } from "../peers.ts";
-import { formatNumber, summary, table } from "../report/tables.ts";
+import { type Bench, type Case, interleave, runTask, type Section } from "../measure.ts";
+import { figure, formatNumber, summary, table } from "../report/tables.ts";
 import { delayCommits, withStorage } from "../storage.ts";
 import { INPUT_BYTES, MIN_WAITS_FOR_P99, summarizeWaits, TENANTS } from "../tasks/arrivals.ts";
 import type { SteadyRun } from "../tasks/steady.ts";
@@ -89,8 +88,7 @@ export const ordinary: Section = {
     const rows = ROWS.filter(
       ({ name, isExtra }) => bench.workloads.includes(name) && !(isExtra && bench.writesPage),
     );
-    const libraries = LIBRARIES.filter((name) => bench.libraries.includes(name));
-    if (libraries.some((name) => name !== "mesh")) install(bench.peersFolder, VERSIONS);
+    const { libraries } = bench;
     const cases = rows.flatMap((row) =>
       libraries
         .filter(
@@ -164,6 +162,7 @@ export const snapshot: Section = {
   name: "snapshot",
   headings: ["### A long transaction"],
   workloads: ["snapshot"],
+  libraries: ["mesh"],
   flags: ({ snapshotSeconds }) => `--snapshot ${snapshotSeconds}`,
   async run(bench) {
     const windowSeconds = bench.snapshotSeconds / 10;

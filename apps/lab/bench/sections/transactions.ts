@@ -13,6 +13,7 @@ export const transactions: Section = {
   name: "transactions",
   headings: ["## Enqueue in the caller's transaction"],
   workloads: ["transactions"],
+  libraries: ["mesh"],
   async run(bench) {
     // One commit per Job is several times slower than the batched workloads.
     const commits = Math.ceil(bench.jobs / 4);

@@ -5,7 +5,7 @@ import { openScheduler } from "../libraries/mesh.ts";
 import { BULK_SIZE, forEachIndex, jobAt } from "./load.ts";
 import type { Sample } from "./stopwatch.ts";
 
-const OVERVIEW = [
+export const OVERVIEW = [
   "queue/overview",
   "queue/activity?range=week",
   "queue/failures?maxJobs=500",
@@ -43,16 +43,12 @@ const WORK: JobHandlers = {
   sync: { concurrency: { perGroup: 2 }, handler() {} },
 };
 
-async function open(
+function open(
   target: Target,
   options: Omit<SchedulerOptions<JobHandlers>, "store">,
   now?: () => number,
 ): Promise<Scheduler> {
-  return (await openScheduler(
-    target,
-    { authorize: () => true, onEvent() {}, ...options },
-    now,
-  )) as Scheduler;
+  return openScheduler(target, { authorize: () => true, onEvent() {}, ...options }, now);
 }
 
 function enqueue(

@@ -1,7 +1,7 @@
-import { fork } from "node:child_process";
 import { once } from "node:events";
 import { openQueue } from "../libraries/catalog.ts";
 import { abort, type Queue } from "../libraries/library.ts";
+import { startProcess } from "../processes.ts";
 import { BULK_SIZE, CALLERS, forEachIndex, jobAt, type Load } from "./load.ts";
 import { type Sample, startStopwatch } from "./stopwatch.ts";
 import { type Assignment, TASK_PROGRAM } from "./task.ts";
@@ -24,12 +24,10 @@ export function enqueueOneByOne(queue: Queue, load: Load): Promise<void> {
 /** Starts a producer process and returns, once it is connected, the function that signals it. */
 export async function forkProducer({ target, task }: Assignment<Load>): Promise<() => void> {
   const assignment: Assignment = { target, task: { ...task, kind: "produce" } };
-  const child = fork(TASK_PROGRAM, [JSON.stringify(assignment)], {
-    stdio: ["ignore", "ignore", "inherit", "ipc"],
-  });
-  child.on("exit", (code, signal) => abort(`the producer exited early: ${signal ?? code}`));
-  await once(child, "message");
-  return () => child.send("start");
+  const child = startProcess(TASK_PROGRAM, [JSON.stringify(assignment)]);
+  child.ended.then((error) => abort(error ?? "the producer exited early"));
+  await child.receive();
+  return () => child.process.send("start");
 }
 
 /** The producer's side of `forkProducer`. It lives as long as its parent. */

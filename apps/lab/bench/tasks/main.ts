@@ -10,7 +10,7 @@ import type { Assignment } from "./task.ts";
 import { commitTransactions } from "./transactions.ts";
 import { work } from "./work.ts";
 
-function perform({ task, ...rest }: Assignment): Promise<Sample | SteadyRun> {
+function perform({ task, ...rest }: Assignment): Promise<Sample | SteadyRun | undefined> {
   switch (task.kind) {
     case "bulk":
       return enqueueInBulk({ ...rest, task });
@@ -43,6 +43,7 @@ function perform({ task, ...rest }: Assignment): Promise<Sample | SteadyRun> {
   }
 }
 
+process.on("disconnect", () => process.exit(1));
 const sample = await perform(JSON.parse(process.argv[2] ?? ""));
 // A peer that was cut off is still working, so exit without a graceful shutdown.
-process.stdout.write(`${JSON.stringify(sample)}\n`, () => process.exit(0));
+process.stdout.write(sample ? `${JSON.stringify(sample)}\n` : "", () => process.exit(0));

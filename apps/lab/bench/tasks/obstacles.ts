@@ -98,15 +98,11 @@ export async function seedExpired(target: Target, jobs: number): Promise<Sample>
 }
 
 /** Seeding need not wait for the disk. */
-async function openSeeder(
-  target: Target,
-  work: JobHandlers,
-  now?: () => number,
-): Promise<Scheduler> {
+function openSeeder(target: Target, work: JobHandlers, now?: () => number): Promise<Scheduler> {
   const url = new URL(target.location);
   url.searchParams.set("options", "-c synchronous_commit=off");
   const options = { work, onEvent() {} };
-  return (await openScheduler({ ...target, location: url.href }, options, now)) as Scheduler;
+  return openScheduler({ ...target, location: url.href }, options, now);
 }
 
 async function enqueueAll(

@@ -14,7 +14,7 @@ export const QUERIES: Readonly<Record<string, (scheduler: Scheduler) => Promise<
 
 /** Returns the milliseconds of each query's first call. */
 export async function timeQueries(target: Target): Promise<Sample> {
-  const scheduler = (await openScheduler(target, {})) as Scheduler;
+  const scheduler = await openScheduler(target, {});
   const sample: Record<string, number> = {};
   for (const [name, call] of Object.entries(QUERIES)) {
     const startedAt = performance.now();

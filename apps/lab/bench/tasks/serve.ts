@@ -27,7 +27,6 @@ export interface Reading {
 }
 
 export async function serve({ target, task, profileFile }: Assignment<Serve>): Promise<Sample> {
-  process.on("disconnect", () => process.exit(1));
   const { handler, read } = createMeter(task);
   const queue = await openQueue(target, task, handler);
   const commands = on(process, "message") as AsyncIterable<[Command]>;

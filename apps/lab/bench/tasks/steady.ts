@@ -1,14 +1,15 @@
 // The two processes of a run on a nearly empty queue: a producer that measures, and its workers.
-import { fork } from "node:child_process";
+
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import pg from "pg";
 import { openQueue } from "../libraries/catalog.ts";
 import { abort, type Handler, type Job } from "../libraries/library.ts";
+import { startProcess } from "../processes.ts";
 import { type Arrival, planArrivals, summarizeWaits } from "./arrivals.ts";
 import { openCostMeter } from "./database-cost.ts";
 import { createTally } from "./load.ts";
-import { type Sample, startStopwatch } from "./stopwatch.ts";
+import { now, type Sample, startStopwatch } from "./stopwatch.ts";
 import { type Assignment, type Steady, TASK_PROGRAM } from "./task.ts";
 
 /** Outlasts the slowest fallback poll, which is that of pg-boss at 30 s. */
@@ -40,10 +41,10 @@ export async function produceSteadily(assignment: Assignment<Steady>): Promise<S
     void tally.handler(input);
   });
   const produce = async (arrivals: readonly Arrival[], seconds: number): Promise<void> => {
-    const beganAt = monotonicMs();
+    const beganAt = now();
     for (const { job, offsetMs } of arrivals) {
       await sleepUntil(beganAt + offsetMs);
-      enqueuedAt[job.input.index] = monotonicMs();
+      enqueuedAt[job.input.index] = now();
       // Awaiting the enqueue would let a slow library lower its own load.
       queue.enqueue(job).catch(abort);
     }
@@ -78,12 +79,11 @@ export async function serveSteadily({
   target,
   task,
   profileFile,
-}: Assignment<Steady>): Promise<Sample> {
-  process.on("disconnect", () => process.exit(1));
+}: Assignment<Steady>): Promise<undefined> {
   const { warmUp, window } = planArrivals(task);
   const arrivals = [...warmUp, ...window];
   const handler: Handler = async (input) => {
-    process.send?.({ input, startedAt: monotonicMs() } satisfies Start);
+    process.send?.({ input, startedAt: now() } satisfies Start);
     await sleep(arrivals[input.index]?.durationMs);
   };
   const load = { ...task, jobs: arrivals.length, steadyRole: "worker" } as const;
@@ -95,7 +95,6 @@ export async function serveSteadily({
   process.send?.("ready");
   await once(process, "message");
   await saveProfile?.(0);
-  return {};
 }
 
 /** Resolves, once every worker has started, with a function that ends their process. */
@@ -104,17 +103,13 @@ async function forkWorkers(
   onStart: (start: Start) => void,
 ): Promise<() => Promise<void>> {
   const forked: Assignment = { ...assignment, task: { ...assignment.task, kind: "steady-serve" } };
-  const child = fork(TASK_PROGRAM, [JSON.stringify(forked)], {
-    stdio: ["ignore", "ignore", "inherit", "ipc"],
-  });
-  child.on("exit", (code, signal) => {
-    if (code !== 0) abort(`the worker process failed: ${signal ?? `exit code ${code}`}`);
-  });
-  await once(child, "message");
-  child.on("message", (start) => onStart(start as Start));
+  const child = startProcess(TASK_PROGRAM, [JSON.stringify(forked)]);
+  const ended = child.ended.then((error) => error && abort(error));
+  await child.receive();
+  child.process.on("message", (start) => onStart(start as Start));
   return async () => {
-    child.send("stop");
-    await once(child, "exit");
+    child.process.send("stop");
+    await ended;
   };
 }
 
@@ -126,12 +121,7 @@ async function holdSnapshot(connectionString: string): Promise<void> {
   await client.query("select pg_current_xact_id()");
 }
 
-/** Unlike `performance.now()`, this clock has the same origin in every process. */
-function monotonicMs(): number {
-  return Number(process.hrtime.bigint()) / 1e6;
-}
-
 async function sleepUntil(dueAt: number): Promise<void> {
-  const remainingMs = dueAt - monotonicMs();
+  const remainingMs = dueAt - now();
   if (remainingMs > 0) await sleep(remainingMs);
 }

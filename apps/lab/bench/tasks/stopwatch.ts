@@ -31,6 +31,11 @@ export async function startStopwatch(profileFile: string | undefined): Promise<S
   };
 }
 
+/** Milliseconds on a clock that, unlike `performance.now()`, has one origin in all processes. */
+export function now(): number {
+  return Number(process.hrtime.bigint()) / 1e6;
+}
+
 async function startProfile(file: string): Promise<() => Promise<void>> {
   const session = new Session();
   session.connect();

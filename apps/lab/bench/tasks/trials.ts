@@ -1,25 +1,25 @@
-// Serves the requests of `processes.ts`. An error ends the process, which fails the measurement.
+// The program that measures features, and that is also the caller in another process. It serves
+// one request at a time. An error ends the process, which fails the measurement.
 import assert from "node:assert/strict";
 import { runInThisContext } from "node:vm";
+// Loaded now, so that a cold start does not directly follow the loading of its store.
+import "@mesh/scheduler/postgres";
+import "@mesh/scheduler/sqlite";
 import type { Pool } from "pg";
 import { FEATURES } from "../features/catalog.ts";
-import { PEER_TITLES, type Peer, type System } from "../features/feature.ts";
-import {
-  type Caller,
-  countTraffic,
-  runTrial,
-  type Target,
-  timeCall,
-  usage,
-} from "../features/trial.ts";
-import * as dbos from "../libraries/dbos.ts";
-import { type Child, type Request, startChild } from "../processes.ts";
-import * as bullmq from "../systems/bullmq.ts";
-import * as graphile from "../systems/graphile.ts";
-import * as mesh from "../systems/mesh.ts";
-import * as pgBoss from "../systems/pg-boss.ts";
+import { measureOf } from "../features/feature.ts";
+import { type Caller, countTraffic, runTrial, timeCall, usage } from "../features/trial.ts";
+import { libraryNamed } from "../libraries/catalog.ts";
+import type { Target } from "../libraries/library.ts";
+import { poolOf } from "../libraries/mesh.ts";
+import { type Child, startProcess } from "../processes.ts";
 
-type Open = (target: Target & { cleanup: AsyncDisposableStack }) => Promise<unknown>;
+export type Request =
+  | { readonly kind: "measure"; readonly target: Target; feature: string; size: number }
+  | { readonly kind: "call"; readonly target: Target; source: string; args: readonly unknown[] }
+  | { readonly kind: "sql"; readonly target: Target; readonly text: string }
+  | { readonly kind: "install"; readonly target: Target }
+  | { readonly kind: "usage" | "close" };
 
 /** What a caller keeps open during one measurement. */
 interface Connections {
@@ -27,16 +27,6 @@ interface Connections {
   readonly pool: Pool;
   readonly cleanup: AsyncDisposableStack;
 }
-
-const CLIENTS: Readonly<Record<System, Open>> = {
-  postgres: mesh.client,
-  sqlite: mesh.client,
-  memory: async () => {},
-  bullmq: bullmq.client,
-  pgBoss: pgBoss.client,
-  graphile: graphile.client,
-  dbos: dbos.client,
-};
 
 const [postgresPort = ""] = process.argv.slice(2);
 let other: Child | undefined;
@@ -46,8 +36,8 @@ async function serve(request: Request): Promise<unknown> {
   switch (request.kind) {
     case "install": {
       await using cleanup = new AsyncDisposableStack();
-      const target = { ...request.target, cleanup };
-      await (target.system === "dbos" ? dbos.install : CLIENTS[target.system])(target);
+      const { client, install = client } = libraryNamed(request.target.library);
+      await install?.({ ...request.target, cleanup });
       return undefined;
     }
     case "measure":
@@ -72,18 +62,20 @@ async function serve(request: Request): Promise<unknown> {
 async function connect(target: Target): Promise<Connections> {
   const cleanup = new AsyncDisposableStack();
   const place = { ...target, cleanup };
-  opened ??= { client: await CLIENTS[target.system](place), pool: mesh.poolOf(place), cleanup };
+  opened ??= {
+    client: await libraryNamed(target.library).client?.(place),
+    pool: poolOf(place),
+    cleanup,
+  };
   return opened;
 }
 
 async function measure(target: Target, name: string, size: number): Promise<unknown> {
   const feature = FEATURES.find((one) => one.name === name);
-  const run = feature?.[target.system in PEER_TITLES ? (target.system as Peer) : "mesh"];
-  assert(run, `${target.system} has no row ${name}`);
+  const run = feature && measureOf(feature, target.library);
+  assert(run, `${target.library} has no row ${name}`);
   await using cleanup = new AsyncDisposableStack();
-  cleanup.defer(() => other?.ask({ kind: "close" }));
-  other ??= startChild(postgresPort);
-  const { ask } = other;
+  cleanup.defer(() => ask({ kind: "close" }));
   const caller: Caller = {
     call: (source, args) => ask({ kind: "call", target, source, args }),
     sql: (text) => ask({ kind: "sql", target, text }),
@@ -92,6 +84,12 @@ async function measure(target: Target, name: string, size: number): Promise<unkn
   // Waits until the caller has loaded, which would otherwise take a core from the measurement.
   await caller.usage();
   return await runTrial({ ...target, size, cleanup }, caller, run);
+}
+
+/** Sends a request to the caller's process. */
+async function ask<T>(request: Request): Promise<T> {
+  other ??= startProcess(import.meta.filename, [postgresPort]);
+  return (await other.ask<{ result: T }>(request)).result;
 }
 
 countTraffic(Number(postgresPort));

@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import type { HandlerContext } from "@mesh/scheduler";
+import * as bullmq from "../../libraries/bullmq.ts";
+import * as graphile from "../../libraries/graphile-worker.ts";
+import * as mesh from "../../libraries/mesh.ts";
 import { peerLoader } from "../../peers.ts";
-import * as bullmq from "../../systems/bullmq.ts";
-import * as graphile from "../../systems/graphile.ts";
-import * as mesh from "../../systems/mesh.ts";
-import type { Section } from "../feature.ts";
+import type { Topic } from "../feature.ts";
 import { list } from "../trial.ts";
 
 const handler = (): void => {};
 const inGroups = (index: number) => ({ group: `g${index % 20}` });
 
-export const backlogs: Section = {
+export const backlogs: Topic = {
   name: "backlogs",
   heading: "## Backlogs",
   note: "The unit is one of N empty Jobs, from one bulk enqueue until a running worker has stored the last success.",

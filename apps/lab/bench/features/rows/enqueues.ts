@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
-import * as bullmq from "../../systems/bullmq.ts";
-import * as graphile from "../../systems/graphile.ts";
-import * as mesh from "../../systems/mesh.ts";
-import * as pgBoss from "../../systems/pg-boss.ts";
-import type { Section } from "../feature.ts";
+import * as bullmq from "../../libraries/bullmq.ts";
+import * as graphile from "../../libraries/graphile-worker.ts";
+import * as mesh from "../../libraries/mesh.ts";
+import * as pgBoss from "../../libraries/pg-boss.ts";
+import type { Topic } from "../feature.ts";
 import type { Trial } from "../trial.ts";
 
-export const enqueues: Section = {
+export const enqueues: Topic = {
   name: "enqueues",
   heading: "## Enqueues",
   note: "The unit is one of N calls, made one after the other while no worker runs.",
@@ -65,7 +65,7 @@ export const enqueues: Section = {
       async mesh(t) {
         const scheduler = await mesh.client(t);
         const enqueue = (transaction: unknown) => scheduler.enqueue({ work: "w" }, { transaction });
-        if (t.system === "postgres") {
+        if (t.library === "mesh") {
           const pool = mesh.poolOf(t);
           await t.each(() => mesh.inTransaction(pool, enqueue));
         } else {
@@ -118,7 +118,7 @@ function keyAt(index: number): string {
 async function meshCalls(
   t: Trial,
   stored: number,
-  fieldsAt: (index: number) => Partial<mesh.Job>,
+  fieldsAt: (index: number) => Partial<mesh.NewJob>,
 ): Promise<void> {
   const scheduler = await mesh.client(t);
   await t.each((i) => scheduler.enqueue({ work: "w", input: i, ...fieldsAt(i) }));

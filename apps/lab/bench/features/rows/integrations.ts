@@ -11,13 +11,15 @@ import { promisify } from "node:util";
 import { toExpress } from "@mesh/scheduler";
 import { meshCommand, startProgram } from "../../../src/program.ts";
 import { eventually, freePort } from "../../../src/service-process.ts";
-import * as mesh from "../../systems/mesh.ts";
-import { type Section, SLOTS } from "../feature.ts";
+import { SLOTS } from "../../libraries/library.ts";
+import * as mesh from "../../libraries/mesh.ts";
+import { OVERVIEW } from "../../tasks/dashboard.ts";
+import type { Topic } from "../feature.ts";
 import { counter, list, type Trial } from "../trial.ts";
 
 const TOKEN = "token-of-the-benchmark";
 
-export const integrations: Section = {
+export const integrations: Topic = {
   name: "integrations",
   heading: "## NestJS, the dashboard's API and the CLI",
   note: "The dashboard's requests go over HTTP, and find nothing cached.\nA time of the CLI includes the start of its process, and the round trips of that process and of a fleet's server are not counted.",
@@ -38,13 +40,7 @@ export const integrations: Section = {
       name: "dashboard-overview",
       unit: "the overview of N failed Jobs",
       size: 200,
-      mesh: (t) =>
-        timeRequests(t, [
-          "queue/overview",
-          "queue/activity?range=week",
-          "queue/failures?maxJobs=500",
-          "queue/retries?maxJobs=500",
-        ]),
+      mesh: (t) => timeRequests(t, OVERVIEW),
     },
     {
       name: "dashboard-list",
@@ -95,7 +91,7 @@ export const integrations: Section = {
 };
 
 async function drainInNest(t: Trial, scope: "DEFAULT" | "REQUEST"): Promise<void> {
-  // Only these rows load NestJS, because every process of the benchmark imports this file.
+  // Only these rows load NestJS, because every process that measures features imports this file.
   const { Injectable, Module, Scope } = await import("@nestjs/common");
   const { NestFactory } = await import("@nestjs/core");
   const { MeshModule, SCHEDULER, Work } = await import("@mesh/nestjs");
@@ -147,7 +143,7 @@ async function startFleet(t: Trial): Promise<{ apply(): Promise<string> }> {
   const { path } = t.cleanup.use(await mkdtempDisposable(join(tmpdir(), "mesh_bench_")));
   const [configFile, manifests] = [join(path, "server.json"), join(path, "schedules.yaml")];
   const store =
-    t.system === "postgres" ? { databaseUrl: t.location } : { dataDir: join(path, "data") };
+    t.library === "mesh" ? { databaseUrl: t.location } : { dataDir: join(path, "data") };
   const port = await freePort();
   await writeFile(configFile, JSON.stringify({ ...store, port, operatorToken: TOKEN }));
   const jobTemplate = { image: `example.com/report@sha256:${"0".repeat(64)}` };

@@ -2,18 +2,18 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { HandlerContext } from "@mesh/scheduler";
+import * as bullmq from "../../libraries/bullmq.ts";
 import * as dbos from "../../libraries/dbos.ts";
-import * as bullmq from "../../systems/bullmq.ts";
-import * as graphile from "../../systems/graphile.ts";
-import * as mesh from "../../systems/mesh.ts";
-import * as pgBoss from "../../systems/pg-boss.ts";
-import type { Feature, Section } from "../feature.ts";
+import * as graphile from "../../libraries/graphile-worker.ts";
+import * as mesh from "../../libraries/mesh.ts";
+import * as pgBoss from "../../libraries/pg-boss.ts";
+import type { Feature, Topic } from "../feature.ts";
 import { type Call, type Counter, counter, list, repeat, type Trial, timeCall } from "../trial.ts";
 
 /** Handlers last from 80% to 120% of N ms, so that they do not keep step with a poll. */
 const DURATIONS = [0.8, 0.9, 1, 1.1, 1.2];
 
-export const latencies: Section = {
+export const latencies: Topic = {
   name: "latencies",
   heading: "## Latencies",
   note: "The worker is idle before each turn, and a time is the median of the turns.\nIn a row named `remote` or `sql`, and in `send` and `cancel-running`, the call comes from another process.\nThe round trips are those of a whole turn, so for `waitFor` they include the Job.",

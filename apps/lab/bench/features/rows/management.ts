@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
-import * as bullmq from "../../systems/bullmq.ts";
-import * as mesh from "../../systems/mesh.ts";
-import * as pgBoss from "../../systems/pg-boss.ts";
-import type { Section } from "../feature.ts";
+import * as bullmq from "../../libraries/bullmq.ts";
+import * as mesh from "../../libraries/mesh.ts";
+import * as pgBoss from "../../libraries/pg-boss.ts";
+import type { Topic } from "../feature.ts";
 import { list, type Trial } from "../trial.ts";
 
 const LOOKUPS = 10;
 const DELAYED = () => ({ delaySeconds: 3600 });
 
-export const management: Section = {
+export const management: Topic = {
   name: "management",
   heading: "## Managing and finding Jobs",
   note: `No worker runs.\nA lookup is repeated ${LOOKUPS} times.`,

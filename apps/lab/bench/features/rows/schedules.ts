@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { createTestScheduler } from "@mesh/scheduler/testing";
-import * as bullmq from "../../systems/bullmq.ts";
-import * as mesh from "../../systems/mesh.ts";
-import * as pgBoss from "../../systems/pg-boss.ts";
-import { type Section, SLOTS } from "../feature.ts";
+import * as bullmq from "../../libraries/bullmq.ts";
+import { SLOTS } from "../../libraries/library.ts";
+import * as mesh from "../../libraries/mesh.ts";
+import * as pgBoss from "../../libraries/pg-boss.ts";
+import type { Topic } from "../feature.ts";
 import { list, type Trial } from "../trial.ts";
 
 const DAY = 86_400_000;
@@ -11,7 +12,7 @@ const OWNER = { owner: "bench" };
 const DAILY = { name: "s", schedule: "0 3 * * *", jobTemplate: { work: "w" } };
 const work = { w() {} };
 
-export const schedules: Section = {
+export const schedules: Topic = {
   name: "schedules",
   heading: "## Schedules",
   note: "The schedules share a name, and each has its own key.",

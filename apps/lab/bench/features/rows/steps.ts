@@ -1,15 +1,16 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { HandlerContext } from "@mesh/scheduler";
+import * as bullmq from "../../libraries/bullmq.ts";
 import * as dbos from "../../libraries/dbos.ts";
-import * as bullmq from "../../systems/bullmq.ts";
-import * as mesh from "../../systems/mesh.ts";
-import { type Section, SLOTS } from "../feature.ts";
+import { SLOTS } from "../../libraries/library.ts";
+import * as mesh from "../../libraries/mesh.ts";
+import type { Topic } from "../feature.ts";
 import { list, repeat, type Trial } from "../trial.ts";
 
 const TEN_KB = "x".repeat(10_000);
 
-export const steps: Section = {
+export const steps: Topic = {
   name: "steps",
   heading: "## Steps, children and dependencies",
   note: "A time runs from the enqueue until the last success is stored.\nDBOS runs its workflows in the caller's process, without a queue, and keeps a waiting workflow in memory.",
