@@ -225,6 +225,25 @@ describe("the test scheduler", () => {
     expect(log).toEqual([...IDS, "a1"]);
   });
 
+  it("runs schedules on a clock before 1970", async () => {
+    const test = createTestScheduler({ now: "1960-01-01T00:00Z", work: { mail() {} } });
+    await test.apply({ name: "s", schedule: "* * * * *", jobTemplate: { work: "mail" } });
+    await test.runUntil("1960-01-01T00:02:10Z");
+    expect(await test.runs()).toMatchObject([{ status: "succeeded" }, { status: "succeeded" }]);
+  });
+
+  it("keeps a retry at the head of its ordered group", async () => {
+    const log: string[] = [];
+    const handler = ({ id, attempt }: HandlerContext): void => {
+      log.push(id);
+      if (id === "a1" && attempt === 1) throw new Error("HTTP 503");
+    };
+    const test = createTestScheduler({ now, work: { mail: { ordered: true, handler } } });
+    await test.enqueueMany(IDS.map((id) => ({ work: "mail", id, group: "g", backoffLimit: 1 })));
+    await test.runDue();
+    expect(log).toEqual(["a1", ...IDS]);
+  });
+
   it("starts no Job in waitFor once its own has finished", async () => {
     const log: string[] = [];
     const mail = defineWork({ ordered: true, handler: ({ id }) => log.push(id) });

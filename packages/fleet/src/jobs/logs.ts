@@ -74,8 +74,7 @@ export async function storeOutput(
 
 /**
  * Stores what a node's reports say about output. A task's result carries the tail of its output.
- * Unless more is announced, that tail serves as chunk 0 until a real one arrives, because the
- * oldest agents send no chunks, and later ones send them without an announcement.
+ * Unless more is announced, that tail serves as chunk 0 until a real one arrives.
  */
 export async function storeReportedOutput(
   fleet: Fleet,

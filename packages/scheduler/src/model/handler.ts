@@ -67,8 +67,8 @@ export interface JobContext<Input = unknown> extends WorkContext<Input> {
   /**
    * Makes the Job succeed if and only if `transaction` commits, and resolves to `result`. It
    * rejects with the code `leaseLost` if the attempt no longer has the Job: then roll back. What
-   * the handler then returns or throws has no effect, and without a commit the attempt fails. The
-   * memory store ignores the transaction, and completes the Job at once.
+   * the handler then returns or throws has no effect, and without a commit the attempt fails.
+   * `memoryStore` and the test scheduler ignore the transaction, and complete the Job at once.
    */
   readonly complete: <T = undefined>(options: CompleteOptions<T>) => Promise<T>;
 }

@@ -101,7 +101,7 @@ export interface FlowTransaction {
   handler(work: string): Promise<HandlerState>;
   /** Adds delayed Jobs that are now due to their groups. */
   promote(work: string, limit: number): Promise<void>;
-  /** The number of leases by group key. A store may count only those of `groupKeys`. */
+  /** The number of leases by group key, only of `groupKeys` if that is given. */
   countLeases(work: string, groupKeys?: readonly string[]): Promise<ReadonlyMap<string, number>>;
   pauses(work: string, groupKeys: readonly string[]): Promise<ReadonlyMap<string, WorkPause>>;
   /** The own limits of those groups that have some, by group key. */

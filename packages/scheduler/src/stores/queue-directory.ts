@@ -33,7 +33,7 @@ export interface QueueDirectory {
   find(name: string): QueueEntry;
 }
 
-export const limitsInForce = ({ limits, override = limits }: HandlerRecord): string | undefined =>
+const limitsInForce = ({ limits, override = limits }: HandlerRecord): string | undefined =>
   override === NO_LIMITS ? undefined : override;
 
 export function queueDirectory(records: readonly HandlerRecord[]): QueueDirectory {

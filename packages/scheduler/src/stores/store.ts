@@ -156,7 +156,7 @@ export interface WriteStore extends Store {
   latestRuns(keys: readonly JobKey[]): Promise<readonly JobKey[]>;
   /** Deletes a page of expired ledger rows and evidence. Returns true if more may be left. */
   pruneHistory(keep: KeptRecords, limit: number): Promise<boolean>;
-  /** Lists the handler names that have queued Jobs. A store may leave out those in `except`. */
+  /** Lists the handler names that have queued Jobs, without those in `except`. */
   queuedWorks(except?: readonly string[]): Promise<readonly QueuedWork[]>;
 
   /**

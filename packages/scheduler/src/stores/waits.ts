@@ -198,7 +198,7 @@ export interface JobWithMail {
 /** The name of the `JobDataEntry` that stores a message. Reading the message empties its value. */
 export const entryNameOf = ({ name, key }: Omit<Message, "value">): string => `${name}\n${key}`;
 
-export const messageNameOf = ({ name }: Pick<JobDataEntry, "name">): string =>
+const messageNameOf = ({ name }: Pick<JobDataEntry, "name">): string =>
   name.slice(0, name.indexOf("\n"));
 
 /** Decodes a message's name, key and sending time from the entry that stores it. */

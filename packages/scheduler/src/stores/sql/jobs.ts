@@ -102,7 +102,7 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver, waker: Wake
     async insertJobs(jobs, transaction, options) {
       const isOneCall = jobs.length === 1 || options?.isOneCall === true;
       const added = await (transaction === undefined
-        ? (options?.hasNewIds && driver.insertNew?.(jobs)?.then(() => jobs)) ||
+        ? (options?.hasNewIds && driver.insertNew(jobs)?.then(() => jobs)) ||
           (driver.insert?.(jobs, isOneCall) ?? exec(sql.insert, [insertRows(jobs)]))
         : driver.insertWithin(transaction, jobs, options));
       database.grew(added.length);

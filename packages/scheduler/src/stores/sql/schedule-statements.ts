@@ -89,7 +89,7 @@ function readStatements(dialect: SqlDialect) {
      */
     getNextWake: `select case when w.at < p.at then p.at else w.at end as at
       from (select min(wake_at) as at from ${schedules} where wake_at is not null) w,
-        (select coalesce(max(until_at), 0) as at from ${pauses}) p`,
+        (select max(until_at) as at from ${pauses}) p`,
 
     /** Loads the runs in $1. The run of a row may have been deleted before its children. */
     loadRuns: `select ${JOB_COLUMNS}, i."namespace" as run_namespace, i."id" as run_id, (

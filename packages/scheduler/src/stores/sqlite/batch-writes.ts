@@ -50,7 +50,7 @@ const COMPLETE = `update or fail mesh_jobs
     and created_at + 0 = i."createdAt" and version = i."version" - 1
     and coalesce(worker = i."worker", true)`;
 
-export function sqliteInsertNew({ transact }: SqlDatabase): NonNullable<JobDriver["insertNew"]> {
+export function sqliteInsertNew({ transact }: SqlDatabase): JobDriver["insertNew"] {
   const [insertOne, insertMany] = [insertNew(1), insertNew(ROWS_PER_INSERT)];
   const insertAll = async (send: Exec, jobs: readonly JobRecord[]): Promise<void> => {
     for (let sent = 0; sent < jobs.length;) {

@@ -52,8 +52,11 @@ export function checkMigrated(database: SqliteDatabase, file: string): void {
   const applied = Number(last?.step ?? 0);
   const { reason, help } = newerRelease(file);
   if (applied > LATEST_STEP) throw new StoreError("newer", reason, help);
-  if (applied === LATEST_STEP && RESTORED_TABLES.every((name) => hasTable(database, name))) return;
-  throw notMigrated(file, applied === 0 ? "has no Mesh tables" : "is from an older release");
+  if (applied < LATEST_STEP) {
+    throw notMigrated(file, applied === 0 ? "has no Mesh tables" : "is from an older release");
+  }
+  const missing = RESTORED_TABLES.find((name) => !hasTable(database, name));
+  if (missing !== undefined) throw notMigrated(file, `lacks the table ${missing}`);
 }
 
 export function notMigrated(file: string, state: string): StoreError {

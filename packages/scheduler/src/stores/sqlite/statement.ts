@@ -45,7 +45,7 @@ export function prepare(database: SqliteDatabase, text: string): Send {
       return PARAMETER;
     }),
   );
-  const isQuery = /^(select|with|pragma)\b|\breturning\b/.test(text);
+  const isQuery = isRead(text) || /^pragma\b|\breturning\b/.test(text);
   const sendOne = (values: readonly unknown[], item?: Row): readonly Row[] => {
     const bound = sources.map((source) =>
       asValue(database, typeof source === "number" ? values[source] : item?.[source]),

@@ -47,7 +47,7 @@ it.each(DROPPED.slice(0, 3))("so does a first call on an attached file (%s)", as
 
 it.each(["mesh_notices", "mesh_sweeps"])("migrate: false refuses a file without %s", (marker) =>
   expect(sqliteStore(fileWithout(`name = '${marker}'`), { migrate: false }).open()).rejects.toThrow(
-    /is from an older release/,
+    `lacks the table ${marker}`,
   ),
 );
 

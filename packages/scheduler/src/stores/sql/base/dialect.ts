@@ -230,7 +230,7 @@ export interface JobDriver {
   /** Replaces the statement `insert` outside a transaction. See `Database.forEnqueue`. */
   insert?(jobs: readonly JobRecord[], isOneCall: boolean): Promise<readonly Row[]>;
   /** A faster insert for Jobs whose ids cannot exist yet. Undefined if it does not apply. */
-  insertNew?(jobs: readonly JobRecord[]): Promise<unknown> | undefined;
+  insertNew(jobs: readonly JobRecord[]): Promise<unknown> | undefined;
   /** A faster update for first-attempt successes. Undefined if it does not apply. */
   complete?(
     jobs: readonly JobRecord[],

@@ -27,6 +27,8 @@ export const unusedColumn: Migration = {
     ),
     // The new marker shows that this migration was applied when `mesh_steps` is empty.
     "drop index if exists mesh_has_lock_out",
+    // It exists if a tool has run `migrationSql()` on the older tables, and ignored the errors.
+    "drop index if exists mesh_has_step_20",
     "create index mesh_has_step_20 on mesh_pauses (id)",
   ],
 };
