@@ -89,7 +89,8 @@ function reporterOf(execution: Execution): Reporter {
 
 /** A call in a transaction cannot stay pending, because the transaction would keep its locks. */
 function refuseInTransaction(call: string): Promise<never> {
-  const error = new Error(`${call} has no effect, because the handler's run has ended: roll back`);
+  const message = `${call} has no effect, because the handler's run has ended: roll back`;
+  const error = Object.assign(new Error(message), { code: "leaseLost" });
   ignoreIfUnhandled(error);
   return Promise.reject(error);
 }

@@ -1,4 +1,3 @@
-import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as v from "valibot";
 import { describe, expect, expectTypeOf, it, onTestFinished } from "vitest";
@@ -205,10 +204,12 @@ export function handlerContract(name: string, make: Make): void {
       const codes: unknown[] = [];
       const note = (error: { code: string }) => void codes.push(error.code);
       const lab = await setUp({
-        async a({ step, complete, attempt, signal }): Promise<unknown> {
+        async a({ step, complete, attempt }): Promise<unknown> {
           if (attempt === 2) return opened.then(() => step("s", () => "second"));
-          void step("s", () => lab.takeLease("x")).catch(note);
-          await once(signal, "abort");
+          const taken = gate();
+          void step("s", () => lab.takeLease("x").then(taken.open)).catch(note);
+          // Long enough for the write of the step to be refused.
+          await taken.opened.then(() => sleep(200));
           await lab.transact("commit", (transaction) => complete({ transaction }).catch(note));
           return open();
         },
@@ -334,7 +335,7 @@ export function handlerContract(name: string, make: Make): void {
             // Long enough for the store to record an end that did not wait.
             await sleep(200);
           });
-          await step("mail", () => calls.push(isFirst ? "mail after the end" : "mail"));
+          await step("mail", () => calls.push(isFirst ? "mail at once" : "mail in the retry"));
         };
         const reserve = () => {
           setTimeout(ended.open, 50);
@@ -344,7 +345,8 @@ export function handlerContract(name: string, make: Make): void {
       };
       const { run } = await setUp({ a: handler });
       expect(await run({ backoffLimit: 1 })).toMatchObject({ status: "succeeded" });
-      expect(calls).toEqual(["charge", "mail"]);
+      // A snooze ends only its own branch, whereas an error ends the handler.
+      expect(calls).toEqual(["charge", end === "throws" ? "mail in the retry" : "mail at once"]);
     });
 
     it.each(["throws", "snoozes"])(

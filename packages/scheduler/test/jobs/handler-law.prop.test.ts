@@ -3,5 +3,4 @@ import { handlerLaw } from "../contracts/handler-law/law.ts";
 import { memoryStore } from "../support/internal-stores.ts";
 
 handlerLaw("the test scheduler", () => onTestScheduler, 200, { hasWorkers: false });
-// A store for each program keeps a long run from slowing down.
-handlerLaw("SQLite", () => (service) => onStore(memoryStore)(service), 200);
+handlerLaw("SQLite", () => onStore(memoryStore), 200);

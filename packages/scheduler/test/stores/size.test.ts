@@ -49,6 +49,7 @@ it("a normal run takes at most 1500 bytes, including its ledger row and evidence
 it("after an outage a pass creates some runs, not all, so that others get their turn", async () => {
   let now = START;
   const store = memoryStore(() => now);
+  await store.open();
   const runtime = runtimeOf({ store });
   for (let i = 0; i < 20; i += 1) await applySchedule(runtime, minutely(i), "default");
   now += 86_400_000;

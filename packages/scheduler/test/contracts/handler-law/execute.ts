@@ -10,6 +10,7 @@ import {
   type SchedulerEvent,
   StepTimeoutError,
 } from "../../../src/index.ts";
+import { internalOf } from "../../../src/stores/store.ts";
 import { createTestScheduler, memoryStore, type TestScheduler } from "../../../src/testing.ts";
 import { START } from "../../support/exchange.ts";
 import { useUpAllowance } from "../../support/one-handler.ts";
@@ -127,22 +128,20 @@ export const onTestScheduler: Deploy = ({ load, onEvent }) => {
 export function onStore(storeAt: StoreAt): Deploy {
   let now = START;
   const store = storeAt(() => now);
+  const empty = memoryStore(() => now);
   return ({ load, onEvent, onWrite }) => {
     const calls = createScheduler({ store });
     let ending: ReturnType<Host["ending"]>;
     let isPaused = false;
     let last: { work: JobHandlers; worker: Scheduler<JobHandlers> } | undefined;
     let stop = (): void => {};
-    const connection = connectionTo(
-      store,
-      memoryStore(() => now),
-      (method) => {
-        if (WRITES.includes(method)) onWrite(method);
-        return ending === "loss";
-      },
-    );
+    const connection = connectionTo(store, empty, (method) => {
+      if (WRITES.includes(method)) onWrite(method);
+      return ending === "loss";
+    });
     /** Returns when something is due next. */
     const runWorker = async (): Promise<number> => {
+      await internalOf(empty).open();
       const work = load();
       if (last?.work !== work)
         last = { work, worker: createScheduler({ store: connection, work, onEvent }) };
