@@ -54,16 +54,6 @@ inChromium("the groups and workers in the dashboard", () => {
     expect(did).toBe("Paused group tenant-2.");
   });
 
-  it("names the group with most of a backlog, although only small ones are at their limit", async () => {
-    const { page } = await open("#/overview");
-    const share = "Group acme has 90 of the 100 queued Jobs";
-    expect(await region(page, "Backlog").textContent()).toContain(`${share} of sync.`);
-    expect(await region(page, "Handlers").textContent()).toContain(share);
-    await link(page, "sync").click();
-    await region(page, "Limits").waitFor();
-    expect(await region(page, "Backlog").textContent()).toContain(share);
-  });
-
   it.each(["hover", "focus"] as const)("holds the busiest groups still on %s", async (aim) => {
     const { page, scheduler } = await open("#/overview?work=sync");
     const groups = region(page, "Busiest groups");
@@ -111,21 +101,6 @@ inChromium("the groups and workers in the dashboard", () => {
     await region(page, "Limits").waitFor();
     await page.goBack();
     expect(await page.getByRole("searchbox").inputValue()).toBe("mai");
-  });
-
-  it("counts lost Jobs apart from running ones", async () => {
-    const { page, url } = await open("#/workers");
-    const json: { handlers: { work: string }[] } = await (
-      await page.request.get(`${url}api/queue/overview`)
-    ).json();
-    const handlers = json.handlers.map((one) => (one.work === "sync" ? { ...one, lost: 2 } : one));
-    await page.route("**/queue/overview", (route) =>
-      route.fulfill({ json: { ...json, handlers } }),
-    );
-    await link(page, "Overview").click();
-    expect(await region(page, "Totals").textContent()).toContain("Running 0 2 lost");
-    const cells = region(page, "Handlers").locator("[data-label=Running]");
-    expect(await cells.allTextContents()).toEqual(["0 2 lost", "0"]);
   });
 
   it("says that no worker has a handler, and holds the workers still", async () => {

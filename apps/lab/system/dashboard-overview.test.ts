@@ -186,20 +186,6 @@ inChromium("the dashboard of a queue", () => {
       await expectKeyboardAccess(page);
     });
 
-    it("reports it wherever the backlog's causes are an estimate", async () => {
-      const page = await open(`${incident.url}#/workers`);
-      const exact = await (await page.request.get(`${incident.url}api/queue/overview`)).text();
-      const body = exact
-        .replaceAll('"isEstimate":false', '"isEstimate":true')
-        .replaceAll('"queued":2400', '"queued":2419');
-      await page.route("**/queue/overview", (route) => route.fulfill({ body }));
-      await page.getByRole("link", { name: "Overview" }).click();
-      expect(await region(page, "Backlog").textContent()).toContain("estimated from a sample");
-      expect(await rowOf(page, "sync-crm").textContent()).toContain("(estimated)");
-      await page.getByRole("link", { name: "sync-crm" }).click();
-      expect(await rowOf(page, "acme").textContent()).toContain("about 2,410");
-    });
-
     it("offers a read-only user no action", async () => {
       access = "read";
       onTestFinished(() => {

@@ -81,13 +81,6 @@ inChromium("Jobs that wait", () => {
     expect(await child.locator(".job-facts .pill").textContent()).toBe("waiting");
   });
 
-  it("show the progress of their children, and no call id", async () => {
-    const page = await open("jobs/default/import", 'It is waiting for the 2 children of "rows".');
-    expect(await pills(page)).toEqual(["waiting"]);
-    expect(await textOf(page, "Children")).toContain("1 of 2");
-    expect(await page.locator("main").textContent()).not.toMatch(/\(children\)|budget/);
-  });
-
   it("count the children that are no longer stored", async () => {
     const { scheduler } = service;
     await scheduler.enqueue({ work: "pair", id: "pair" });
@@ -103,13 +96,6 @@ inChromium("Jobs that wait", () => {
     expect(await textOf(page, "Completed steps")).toContain(`reply ${KEY} message received`);
     expect(await page.locator("main").textContent()).not.toMatch(/\((key|due|message)/);
     await expectUsableInEveryLook(page);
-  });
-
-  it("name the delayed step", async () => {
-    const page = await open("jobs/default/trial", "History");
-    expect(await pills(page)).toEqual(["waiting"]);
-    expect(await page.locator("main header button").allTextContents()).toEqual(["Cancel"]);
-    expect(await textOf(page, "Why it waits")).toContain('to run the step "remind".');
   });
 
   it("show the messages that they never read", async () => {

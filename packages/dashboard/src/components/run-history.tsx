@@ -126,7 +126,7 @@ const took = ({ startedAt, restartedAt = startedAt, endedAt }: HistoryRow): numb
 
 type RowProps = Context & { readonly run: HistoryRow };
 
-function Run(props: RowProps & { readonly longest: number }) {
+export function Run(props: RowProps & { readonly longest: number }) {
   const { run, schedule, longest, now, hasQueue } = props;
   const { jobId, namespace, firstAt, lastAt, isDeleted, causes = [], pause, whyUnfillable } = run;
   const { spec } = schedule;

@@ -94,7 +94,7 @@ export function JobView(props: {
   );
 }
 
-function Header({ job, about }: Props) {
+export function Header({ job, about }: Props) {
   const { hasQueue = false } = about;
   const verbs = verbsOfJob(job, about, job.refusals);
   const { namespace, id, status, occurrenceAt } = job;
@@ -149,7 +149,7 @@ const Section = (props: { readonly name: string; readonly children: ComponentChi
   </section>
 );
 
-function Details({ job, about }: Props) {
+export function Details({ job, about }: Props) {
   const { input, result, resultError, progress, wait } = job;
   const { logs = [], droppedLogs = 0, after = [], dependents } = job;
   // The step that creates children is complete long before they are.

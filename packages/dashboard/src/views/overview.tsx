@@ -66,7 +66,7 @@ export function OverviewView(props: {
   );
 }
 
-function AllHandlers(props: ComponentProps<typeof HandlerTable>) {
+export function AllHandlers(props: ComponentProps<typeof HandlerTable>) {
   const { overview } = props;
   const [oldest] = overview.handlers.flatMap(({ oldestDueAt }) => oldestDueAt ?? []).sort();
   const { value: attention } = useData<readonly Attention[]>("attention");
@@ -115,7 +115,7 @@ function HandlerHeader(props: {
   );
 }
 
-function OneHandler(props: {
+export function OneHandler(props: {
   readonly handler: HandlerOverview | undefined;
   readonly asOf: string;
 }) {
