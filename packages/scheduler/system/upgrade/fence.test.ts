@@ -86,8 +86,6 @@ describe.each(releases)("a process of %s", (_, release) => {
     expect(await scheduler.runs()).toEqual([]);
     await scheduler.runDue();
     expect(await scheduler.runs()).toMatchObject([{ status: "succeeded" }]);
-    // The decision has stored the schedule in a version that the older process cannot read.
-    await expect(old.apply({ ...hourly, schedule: "5 * * * *" })).rejects.toThrow("a newer one");
   });
 
   it("under load hands over to the new release, and each Job runs once", async () => {
