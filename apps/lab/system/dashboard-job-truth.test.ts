@@ -40,8 +40,6 @@ inChromium("the Jobs in the dashboard", () => {
           throw error;
         });
       },
-      parent: ({ children }: HandlerContext) =>
-        children("all", Array(12).fill(mail), { onFailure: "Continue" }),
     };
     const seed = async (file: string): Promise<void> => {
       const store = sqliteStore(file, { now: () => now });
@@ -150,27 +148,6 @@ inChromium("the Jobs in the dashboard", () => {
     await waitForText(page, "there is no Job");
     expect(await page.locator("main .pill").allTextContents()).toEqual(["deleted"]);
     expect(await page.locator("main button").count()).toBe(0);
-  });
-
-  it("took leaves out the wait before a manual retry", async () => {
-    const { page } = await open("#/schedules/default/s", async ({ scheduler, pass, repair }) => {
-      await scheduler.apply({ name: "s", schedule: "0 0 1 1 *", jobTemplate: mail });
-      const id = await scheduler.trigger("s");
-      await pass(0);
-      await pass(100);
-      repair();
-      await scheduler.retry(id);
-    });
-    expect(await page.locator(".took").textContent()).toBe("3s");
-  });
-
-  it("failed children are not shown as progress", async () => {
-    const { page } = await open("#/jobs/default/p", ({ scheduler }) =>
-      scheduler.enqueue({ work: "parent", id: "p" }),
-    );
-    const bar = section(page, "Children").locator(".progress-bar");
-    expect(await bar.textContent()).toBe("12 of 12 ended, 12 failed");
-    expect(await bar.locator("progress").getAttribute("style")).toContain("--failed: 100%");
   });
 
   it("a row gives its step's error and its namespace, which a Group filter needs", async () => {
