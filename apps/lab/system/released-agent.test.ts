@@ -22,10 +22,15 @@ const root = fileURLToPath(new URL("../../..", import.meta.url));
 /** A script that starts the agent of the release for as long as its file exists. */
 const choose = `if [ -e "$0" ]; then node=$1; shift 2; set -- "$node" "$0" "$@"; fi; exec "$@"`;
 
-/** Stands in for @noble/hashes 1, whose entries have no extension and which hashes strings. */
-const HASHES = `import { hash } from "node:crypto";
+/**
+ * Stands in for the releases' libraries that are not installed: @exodus/bytes, and @noble/hashes 1,
+ * whose entries have no extension and which hashes strings.
+ */
+const STAND_INS = `import { hash } from "node:crypto";
   export const sha256 = (data) => hash("sha256", data, "buffer");
-  export const bytesToHex = (bytes) => bytes.toString("hex");`;
+  export const bytesToHex = (bytes) => bytes.toString("hex");
+  export const { TextDecoder } = globalThis;
+  export const getBOMEncoding = () => null;`;
 
 /** Builds the agent from the Git history, which a shallow clone lacks. */
 async function buildAgent(release: string, folder: string): Promise<string> {
@@ -34,10 +39,10 @@ async function buildAgent(release: string, folder: string): Promise<string> {
   execFileSync("git", ["archive", "-o", archive, release, ...paths], { cwd: root });
   execFileSync("tar", ["-xf", archive, "-C", folder]);
   symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
-  const hashes = join(folder, "hashes.mjs");
-  writeFileSync(hashes, HASHES);
+  const standIns = join(folder, "stand-ins.mjs");
+  writeFileSync(standIns, STAND_INS);
   const toSource = ({ path }: { path: string }) => {
-    if (/^@noble\/hashes\/\w+$/.test(path)) return { path: hashes };
+    if (/^@noble\/hashes\/\w+$|^@exodus\//.test(path)) return { path: standIns };
     const [, name, entry = "index"] = path.split("/");
     const source = join(folder, `packages/${name}/src/${entry}.ts`);
     return existsSync(source) ? { path: source } : undefined;

@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { copyFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { describe, expect, it } from "vitest";
 import { connectionTo, inOtherProcess, newFile } from "../test/support/sqlite.ts";
@@ -58,6 +58,9 @@ describe.runIf(BUN)("bun:sqlite", () => {
     const file = newFile();
     writeFileSync(`${file}.mjs`, programOf(file, `await commit("a", new Database(file))`));
     await bun("build", `${file}.mjs`, "--target=bun", "--minify", `--outfile=${file}.js`);
+    // The bundle is made of the sources, which read the file that a build would inline.
+    const schema = new URL("../src/stores/sqlite/schema/schema.sql", import.meta.url);
+    copyFileSync(schema, `${dirname(file)}/schema.sql`);
     await bun(...RUN, `${file}.js`);
     expect(inOtherProcess(file)).toEqual(["a"]);
   });
