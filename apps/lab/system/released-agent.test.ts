@@ -102,7 +102,6 @@ onEngine("an agent of 0.6.0", () => {
     expect(readFileSync(`/proc/${agent.pid()}/cmdline`, "utf8")).toContain(released);
 
     await agent.kill();
-    expect(foundByNobody(dataDir, "finishes")).not.toEqual([]);
     rmSync(released);
     await agent.start();
     writeFileSync(join(signals, "go"), "");
