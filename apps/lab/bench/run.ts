@@ -8,12 +8,12 @@ import { join } from "node:path";
 import { startPostgres } from "../src/postgres.ts";
 import { startRedis } from "../src/redis.ts";
 import type { Stoppable } from "../src/service-process.ts";
+import { install } from "./base/peers.ts";
+import { checkPostgres, type Servers } from "./base/storage.ts";
+import type { Bench, Section } from "./driver/measure.ts";
+import { type Options, parseOptions, USAGE } from "./driver/options.ts";
 import { libraryNamed } from "./libraries/catalog.ts";
-import type { Bench, Section } from "./measure.ts";
-import { type Options, parseOptions, USAGE } from "./options.ts";
-import { install } from "./peers.ts";
-import { PAGES, type Page, publish } from "./report/pages.ts";
-import { checkPostgres, type Servers } from "./storage.ts";
+import { PAGES, type Page, publish } from "./pages.ts";
 
 async function main(args: string[], signal: AbortSignal): Promise<void> {
   if (args.includes("--help")) {

@@ -1,6 +1,6 @@
-import type { Feature, Topic } from "./feature.ts";
 import { backlogs } from "./rows/backlogs.ts";
 import { enqueues } from "./rows/enqueues.ts";
+import type { Feature, Topic } from "./rows/feature.ts";
 import { integrations } from "./rows/integrations.ts";
 import { latencies } from "./rows/latencies.ts";
 import { management } from "./rows/management.ts";

@@ -1,5 +1,4 @@
-import { counter, list, type Trial } from "../features/trial.ts";
-import { peerLoader } from "../peers.ts";
+import { peerLoader } from "../base/peers.ts";
 import {
   abort,
   isPostgres,
@@ -12,6 +11,7 @@ import {
   STEADY_POOL_SIZE,
   type Target,
 } from "./library.ts";
+import { counter, list, type Trial } from "./trial.ts";
 
 export const bullmq: Library = {
   title: "BullMQ on Redis",

@@ -1,9 +1,9 @@
 import pg from "pg";
-import { handlersFor, type Load } from "../tasks/load.ts";
 import { bullmq, bullmqPostgres } from "./bullmq.ts";
 import { dbos } from "./dbos.ts";
 import { graphileWorker } from "./graphile-worker.ts";
 import { type Handler, isPostgres, type Library, type Queue, type Target } from "./library.ts";
+import { handlersFor, type Load } from "./load.ts";
 import { mesh, meshMemory, meshSqlite } from "./mesh.ts";
 import { pgBoss } from "./pg-boss.ts";
 import { plainjob } from "./plainjob.ts";

@@ -1,7 +1,7 @@
-import { repeat, type Trial } from "../features/trial.ts";
-import { peerLoader } from "../peers.ts";
-import { forEachIndex } from "../tasks/load.ts";
+import { peerLoader } from "../base/peers.ts";
 import { type Library, type Place, SLOTS } from "./library.ts";
+import { forEachIndex } from "./load.ts";
+import { repeat, type Trial } from "./trial.ts";
 
 export const dbos: Library = {
   title: "DBOS",

@@ -1,6 +1,5 @@
 import { EventEmitter } from "node:events";
-import { counter, list, type Trial } from "../features/trial.ts";
-import { peerLoader } from "../peers.ts";
+import { peerLoader } from "../base/peers.ts";
 import {
   abort,
   isEmpty,
@@ -14,6 +13,7 @@ import {
   STEADY_POOL_SIZE,
 } from "./library.ts";
 import { poolOf } from "./mesh.ts";
+import { counter, list, type Trial } from "./trial.ts";
 
 export const graphileWorker: Library = {
   title: "graphile-worker",

@@ -1,5 +1,5 @@
 import type pg from "pg";
-import type { Package } from "../peers.ts";
+import type { Package } from "../base/peers.ts";
 
 export interface Job {
   readonly work: string;

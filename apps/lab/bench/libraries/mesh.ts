@@ -11,7 +11,6 @@ import type {
   Store,
 } from "@mesh/scheduler";
 import pg from "pg";
-import { type Counter, counter, list, type Trial } from "../features/trial.ts";
 import {
   type FlowLoad,
   isEmpty,
@@ -25,6 +24,7 @@ import {
   STEADY_POOL_SIZE,
   type Target,
 } from "./library.ts";
+import { type Counter, counter, list, type Trial } from "./trial.ts";
 
 interface Entries {
   readonly index: typeof import("@mesh/scheduler");

@@ -1,5 +1,4 @@
-import { peerLoader } from "../peers.ts";
-import { forEachIndex } from "../tasks/load.ts";
+import { peerLoader } from "../base/peers.ts";
 import {
   abort,
   isEmpty,
@@ -11,6 +10,7 @@ import {
   STEADY_POOL_SIZE,
   type Target,
 } from "./library.ts";
+import { forEachIndex } from "./load.ts";
 
 const QUEUE = "bench";
 

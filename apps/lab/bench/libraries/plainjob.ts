@@ -1,7 +1,7 @@
 // A queue on a SQLite file. Its default, `synchronous = normal`, can lose commits when the power
 // fails, so it is set to sync every commit, as Mesh does.
 import { setImmediate } from "node:timers/promises";
-import { peerLoader } from "../peers.ts";
+import { peerLoader } from "../base/peers.ts";
 import { abort, type Library, type Queue, type Setup } from "./library.ts";
 
 const WORK = "work0";

@@ -1,11 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { libraryNamed } from "../libraries/catalog.ts";
-import { SLOTS } from "../libraries/library.ts";
-import { type Bench, type Case, interleave, type Section } from "../measure.ts";
-import { formatNumber, median, table } from "../report/tables.ts";
-import { type Fixtures, withFixtures } from "../storage.ts";
-import type { Load } from "../tasks/load.ts";
-import type { Sample } from "../tasks/stopwatch.ts";
+import type { Sample } from "../base/stopwatch.ts";
+import { type Fixtures, withFixtures } from "../base/storage.ts";
+import { formatNumber, median, table } from "../base/tables.ts";
+import { type Bench, type Case, interleave, type Section } from "../driver/measure.ts";
 import {
   HANDLER_MS,
   jobsFor,
@@ -14,7 +11,10 @@ import {
   seed,
   warmUp,
   withWorkers,
-} from "../workers.ts";
+} from "../driver/workers.ts";
+import { libraryNamed } from "../libraries/catalog.ts";
+import { SLOTS } from "../libraries/library.ts";
+import type { Load } from "../libraries/load.ts";
 
 const LIBRARIES = ["mesh", "graphile-worker", "pg-boss", "bullmq-postgres", "bullmq"];
 /** graphile-worker and pg-boss reserve this many Jobs, and the backlog must not run out. */

@@ -3,8 +3,9 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { libraryNamed } from "../libraries/catalog.ts";
-import { SLOTS } from "../libraries/library.ts";
+import type { Sample } from "../base/stopwatch.ts";
+import { type Backlog, type Fixtures, query, withFixtures, withStorage } from "../base/storage.ts";
+import { figure, formatNumber, ratio, summary, table } from "../base/tables.ts";
 import {
   type Bench,
   type Case,
@@ -13,13 +14,7 @@ import {
   type Section,
   type Subject,
   TIMEOUT_MS,
-} from "../measure.ts";
-import { figure, formatNumber, ratio, summary, table } from "../report/tables.ts";
-import { type Backlog, type Fixtures, query, withFixtures, withStorage } from "../storage.ts";
-import type { Load } from "../tasks/load.ts";
-import type { Obstacle } from "../tasks/obstacles.ts";
-import type { Sample } from "../tasks/stopwatch.ts";
-import type { Serve } from "../tasks/task.ts";
+} from "../driver/measure.ts";
 import {
   HANDLER_MS,
   jobsFor,
@@ -29,7 +24,12 @@ import {
   warmUp,
   withCounter,
   withWorkers,
-} from "../workers.ts";
+} from "../driver/workers.ts";
+import { libraryNamed } from "../libraries/catalog.ts";
+import { SLOTS } from "../libraries/library.ts";
+import type { Load } from "../libraries/load.ts";
+import type { Obstacle } from "../tasks/obstacles.ts";
+import type { Serve } from "../tasks/task.ts";
 
 type Shape = Omit<Load, "jobs">;
 

@@ -1,7 +1,7 @@
+import { withStorage } from "../base/storage.ts";
+import { formatNumber, summary, table } from "../base/tables.ts";
+import { type Bench, type Case, interleave, runTask, type Section } from "../driver/measure.ts";
 import { libraryNamed } from "../libraries/catalog.ts";
-import { type Bench, type Case, interleave, runTask, type Section } from "../measure.ts";
-import { formatNumber, summary, table } from "../report/tables.ts";
-import { withStorage } from "../storage.ts";
 
 const LIBRARIES = ["mesh", "bullmq"];
 const CONCURRENCY = 200;

@@ -1,6 +1,6 @@
-import { type Bench, interleave, type Results, runTask, type Section } from "../measure.ts";
-import { formatNumber, summary, table } from "../report/tables.ts";
-import { withStorage } from "../storage.ts";
+import { withStorage } from "../base/storage.ts";
+import { formatNumber, summary, table } from "../base/tables.ts";
+import { type Bench, interleave, type Results, runTask, type Section } from "../driver/measure.ts";
 import { VIEWS } from "../tasks/dashboard.ts";
 import type { Task } from "../tasks/task.ts";
 

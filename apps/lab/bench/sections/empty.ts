@@ -1,8 +1,8 @@
+import { withStorage } from "../base/storage.ts";
+import { formatNumber, summary, table } from "../base/tables.ts";
+import { type Bench, type Case, interleave, measureWork, type Section } from "../driver/measure.ts";
 import { libraryNamed } from "../libraries/catalog.ts";
-import { type Bench, type Case, interleave, measureWork, type Section } from "../measure.ts";
-import { formatNumber, summary, table } from "../report/tables.ts";
-import { withStorage } from "../storage.ts";
-import { BULK_SIZE, CALLERS } from "../tasks/load.ts";
+import { BULK_SIZE, CALLERS } from "../libraries/load.ts";
 import type { Work } from "../tasks/task.ts";
 
 interface Row {

@@ -1,16 +1,17 @@
 // Measures the rows in features/rows/. Unlike a task, a row runs in a process that stays warm.
-import { TOPICS } from "../features/catalog.ts";
-import { type Feature, librariesOf, type Topic } from "../features/feature.ts";
-import type { Usage } from "../features/trial.ts";
-import { libraryNamed } from "../libraries/catalog.ts";
-import { type Bench, type Case, interleave, type Section } from "../measure.ts";
-import { type Child, startProcess } from "../processes.ts";
-import { type Outcome, type Outcomes, renderFeatures } from "../report/features.ts";
-import { type Fixtures, withFixtures } from "../storage.ts";
-import type { Sample } from "../tasks/stopwatch.ts";
-import type { Request } from "../tasks/trials.ts";
 
-const TRIAL_PROGRAM = new URL("../tasks/trials.ts", import.meta.url);
+import { type Child, startProcess } from "../base/processes.ts";
+import type { Sample } from "../base/stopwatch.ts";
+import { type Fixtures, withFixtures } from "../base/storage.ts";
+import { type Bench, type Case, interleave, type Section } from "../driver/measure.ts";
+import { TOPICS } from "../features/catalog.ts";
+import { type Feature, librariesOf, type Topic } from "../features/rows/feature.ts";
+import { type Outcome, type Outcomes, renderFeatures } from "../features/table.ts";
+import type { Request } from "../features/trials.ts";
+import { libraryNamed } from "../libraries/catalog.ts";
+import type { Usage } from "../libraries/trial.ts";
+
+const TRIAL_PROGRAM = new URL("../features/trials.ts", import.meta.url);
 /** The larger size warms up for the smaller. */
 const FACTORS = [10, 1];
 

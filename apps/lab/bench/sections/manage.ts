@@ -1,8 +1,8 @@
-import { type Bench, interleave, runTask, type Section } from "../measure.ts";
-import { formatNumber, summary, table } from "../report/tables.ts";
-import { withStorage } from "../storage.ts";
+import type { Sample } from "../base/stopwatch.ts";
+import { withStorage } from "../base/storage.ts";
+import { formatNumber, summary, table } from "../base/tables.ts";
+import { type Bench, interleave, runTask, type Section } from "../driver/measure.ts";
 import { QUERIES } from "../tasks/queries.ts";
-import type { Sample } from "../tasks/stopwatch.ts";
 
 const STORES = [
   { name: "lists-postgres", kind: "postgres", title: "PostgreSQL" },

@@ -1,10 +1,10 @@
 // Figures from the stand-alone programs in the measured checkout's bench folder.
 import { statSync } from "node:fs";
 import { join } from "node:path";
-import { type Bench, interleave, runProgram, type Section } from "../measure.ts";
-import { figure, summary, table } from "../report/tables.ts";
-import { query, withStorage } from "../storage.ts";
-import type { Sample } from "../tasks/stopwatch.ts";
+import type { Sample } from "../base/stopwatch.ts";
+import { query, withStorage } from "../base/storage.ts";
+import { figure, summary, table } from "../base/tables.ts";
+import { type Bench, interleave, runProgram, type Section } from "../driver/measure.ts";
 
 const STORES = ["sqlite", "postgres"] as const;
 type StoreKind = (typeof STORES)[number];

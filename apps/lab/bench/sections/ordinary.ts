@@ -1,10 +1,10 @@
+import type { Sample } from "../base/stopwatch.ts";
+import { delayCommits, withStorage } from "../base/storage.ts";
+import { figure, formatNumber, summary, table } from "../base/tables.ts";
+import { type Bench, type Case, interleave, runTask, type Section } from "../driver/measure.ts";
 import { libraryNamed } from "../libraries/catalog.ts";
-import { type Bench, type Case, interleave, runTask, type Section } from "../measure.ts";
-import { figure, formatNumber, summary, table } from "../report/tables.ts";
-import { delayCommits, withStorage } from "../storage.ts";
 import { INPUT_BYTES, MIN_WAITS_FOR_P99, summarizeWaits, TENANTS } from "../tasks/arrivals.ts";
 import type { SteadyRun } from "../tasks/steady.ts";
-import type { Sample } from "../tasks/stopwatch.ts";
 import type { Steady } from "../tasks/task.ts";
 
 const LIBRARIES = ["mesh", "graphile-worker", "pg-boss", "bullmq-postgres"];

@@ -1,7 +1,7 @@
-import { type Case, interleave, runTask, type Section } from "../measure.ts";
-import { formatNumber, summary, table } from "../report/tables.ts";
-import { withStorage } from "../storage.ts";
-import { CALLERS } from "../tasks/load.ts";
+import { withStorage } from "../base/storage.ts";
+import { formatNumber, summary, table } from "../base/tables.ts";
+import { type Case, interleave, runTask, type Section } from "../driver/measure.ts";
+import { CALLERS } from "../libraries/load.ts";
 
 const ROWS = [
   { name: "minimal", title: "a bare `INSERT` into a table with four columns and two indexes" },

@@ -1,8 +1,8 @@
 // Jobs that arrive one by one at random, and how long they waited.
 import { createHash } from "node:crypto";
+import type { Sample } from "../base/stopwatch.ts";
 import type { Job } from "../libraries/library.ts";
-import { jobAt, type Load } from "./load.ts";
-import type { Sample } from "./stopwatch.ts";
+import { jobAt, type Load } from "../libraries/load.ts";
 
 export const TENANTS = 500;
 /** The approximate size of an input as JSON: a few ids. WAL grows with it. */

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { JobContext, JobHandlers, Scheduler, SchedulerOptions } from "@mesh/scheduler";
+import type { Sample } from "../base/stopwatch.ts";
 import type { Target } from "../libraries/library.ts";
+import { BULK_SIZE, forEachIndex, jobAt } from "../libraries/load.ts";
 import { openScheduler } from "../libraries/mesh.ts";
-import { BULK_SIZE, forEachIndex, jobAt } from "./load.ts";
-import type { Sample } from "./stopwatch.ts";
 
 export const OVERVIEW = [
   "queue/overview",

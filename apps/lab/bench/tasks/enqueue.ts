@@ -1,9 +1,9 @@
 import { once } from "node:events";
+import { startProcess } from "../base/processes.ts";
+import { type Sample, startStopwatch } from "../base/stopwatch.ts";
 import { openQueue } from "../libraries/catalog.ts";
 import { abort, type Queue } from "../libraries/library.ts";
-import { startProcess } from "../processes.ts";
-import { BULK_SIZE, CALLERS, forEachIndex, jobAt, type Load } from "./load.ts";
-import { type Sample, startStopwatch } from "./stopwatch.ts";
+import { BULK_SIZE, CALLERS, forEachIndex, jobAt, type Load } from "../libraries/load.ts";
 import { type Assignment, TASK_PROGRAM } from "./task.ts";
 
 export async function enqueueInBulk(assignment: Assignment<Load>): Promise<Sample> {

@@ -1,6 +1,6 @@
+import { type Sample, startStopwatch } from "../base/stopwatch.ts";
 import { openQueue } from "../libraries/catalog.ts";
-import { createTally, jobAt } from "./load.ts";
-import { type Sample, startStopwatch } from "./stopwatch.ts";
+import { createTally, jobAt } from "../libraries/load.ts";
 import type { Assignment, FanOut } from "./task.ts";
 import { abortOnStall, drainedAt } from "./work.ts";
 

@@ -1,3 +1,4 @@
+import type { Sample } from "../base/stopwatch.ts";
 import { drainWatched, seedIncident, timeViews } from "./dashboard.ts";
 import { enqueueInBulk, produceOnSignal } from "./enqueue.ts";
 import { fanOut } from "./fan-out.ts";
@@ -5,7 +6,6 @@ import { seedExpired, seedObstacle } from "./obstacles.ts";
 import { timeQueries } from "./queries.ts";
 import { serve } from "./serve.ts";
 import { produceSteadily, type SteadyRun, serveSteadily } from "./steady.ts";
-import type { Sample } from "./stopwatch.ts";
 import type { Assignment } from "./task.ts";
 import { commitTransactions } from "./transactions.ts";
 import { work } from "./work.ts";

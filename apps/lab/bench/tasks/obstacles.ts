@@ -1,10 +1,10 @@
 // Seeds Jobs that a Mesh worker must pass over or delete.
 import type { EnqueuedJob, JobHandlers, Scheduler } from "@mesh/scheduler";
 import pg from "pg";
+import type { Sample } from "../base/stopwatch.ts";
 import type { Target } from "../libraries/library.ts";
+import { CALLERS, forEachIndex, handlersFor, jobAt, type Load } from "../libraries/load.ts";
 import { blockedWork, openScheduler, workOf } from "../libraries/mesh.ts";
-import { CALLERS, forEachIndex, handlersFor, jobAt, type Load } from "./load.ts";
-import type { Sample } from "./stopwatch.ts";
 
 export const TTL_SECONDS = 3600;
 const BATCH_SIZE = 5000;

@@ -1,7 +1,7 @@
 import type { Scheduler } from "@mesh/scheduler";
+import type { Sample } from "../base/stopwatch.ts";
 import type { Target } from "../libraries/library.ts";
 import { openScheduler } from "../libraries/mesh.ts";
-import type { Sample } from "./stopwatch.ts";
 
 export const QUERIES: Readonly<Record<string, (scheduler: Scheduler) => Promise<unknown>>> = {
   "`counts()`": (scheduler) => scheduler.counts(),

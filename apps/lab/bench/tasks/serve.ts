@@ -2,10 +2,10 @@
 import { on } from "node:events";
 import { openSync, writeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { type Sample, type Stop, startStopwatch } from "../base/stopwatch.ts";
 import { openQueue } from "../libraries/catalog.ts";
 import { type Handler, PLANNED_FAILURE, type StartOptions } from "../libraries/library.ts";
-import { jobAt } from "./load.ts";
-import { type Sample, type Stop, startStopwatch } from "./stopwatch.ts";
+import { jobAt } from "../libraries/load.ts";
 import type { Assignment, Serve } from "./task.ts";
 
 /**

@@ -3,13 +3,13 @@
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import pg from "pg";
+import { startProcess } from "../base/processes.ts";
+import { now, type Sample, startStopwatch } from "../base/stopwatch.ts";
 import { openQueue } from "../libraries/catalog.ts";
 import { abort, type Handler, type Job } from "../libraries/library.ts";
-import { startProcess } from "../processes.ts";
+import { createTally } from "../libraries/load.ts";
 import { type Arrival, planArrivals, summarizeWaits } from "./arrivals.ts";
 import { openCostMeter } from "./database-cost.ts";
-import { createTally } from "./load.ts";
-import { now, type Sample, startStopwatch } from "./stopwatch.ts";
 import { type Assignment, type Steady, TASK_PROGRAM } from "./task.ts";
 
 /** Outlasts the slowest fallback poll, which is that of pg-boss at 30 s. */

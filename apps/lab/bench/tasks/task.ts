@@ -1,6 +1,6 @@
 import type { StartOptions, Target } from "../libraries/library.ts";
+import type { Load } from "../libraries/load.ts";
 import type { Traffic } from "./arrivals.ts";
-import type { Load } from "./load.ts";
 import type { Obstacle } from "./obstacles.ts";
 
 export interface Work extends Load {

@@ -1,9 +1,9 @@
 import { randomUUID } from "node:crypto";
 import pg from "pg";
+import { type Sample, startStopwatch } from "../base/stopwatch.ts";
 import type { Job } from "../libraries/library.ts";
+import { CALLERS, forEachIndex, jobAt } from "../libraries/load.ts";
 import { openScheduler } from "../libraries/mesh.ts";
-import { CALLERS, forEachIndex, jobAt } from "./load.ts";
-import { type Sample, startStopwatch } from "./stopwatch.ts";
 import type { Assignment, Transactions } from "./task.ts";
 
 const CREATE_TABLES = `

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { type Sample, startStopwatch } from "../base/stopwatch.ts";
 import { openQueue } from "../libraries/catalog.ts";
 import { abort, type Queue } from "../libraries/library.ts";
+import { createTally, type Tally } from "../libraries/load.ts";
 import { enqueueOneByOne, forkProducer } from "./enqueue.ts";
-import { createTally, type Tally } from "./load.ts";
-import { type Sample, startStopwatch } from "./stopwatch.ts";
 import type { Assignment, Work } from "./task.ts";
 
 const STALL_SECONDS = 20;

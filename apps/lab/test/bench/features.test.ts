@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { FEATURES, TOPICS } from "../../bench/features/catalog.ts";
-import type { Feature } from "../../bench/features/feature.ts";
-import { type Outcome, renderFeatures } from "../../bench/report/features.ts";
+import type { Feature } from "../../bench/features/rows/feature.ts";
+import { type Outcome, renderFeatures } from "../../bench/features/table.ts";
 
 const measure = async (): Promise<void> => {};
 const feature: Feature = {

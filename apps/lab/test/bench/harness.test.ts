@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { ratio, summary, updatePage } from "../../bench/report/tables.ts";
-import { createTally, jobAt } from "../../bench/tasks/load.ts";
+import { ratio, summary, updatePage } from "../../bench/base/tables.ts";
+import { createTally, jobAt } from "../../bench/libraries/load.ts";
 
 const rates = (...values: number[]) => values.map((perSecond) => ({ perSecond }));
 

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { type Options, parseOptions } from "../../bench/options.ts";
-import { PAGES } from "../../bench/report/pages.ts";
+import { type Options, parseOptions } from "../../bench/driver/options.ts";
+import { PAGES } from "../../bench/pages.ts";
 
 const parse = (line: string): Options => parseOptions(line.split(" "), {}, PAGES);
 

@@ -2,8 +2,8 @@ import { cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { parseOptions, ROOT } from "../../bench/options.ts";
-import { PAGES, publish } from "../../bench/report/pages.ts";
+import { parseOptions, ROOT } from "../../bench/driver/options.ts";
+import { PAGES, publish } from "../../bench/pages.ts";
 
 const PUBLISHED = join(ROOT, "docs/reference/benchmarks");
 

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import type { HandlerContext } from "@mesh/scheduler";
+import { peerLoader } from "../../base/peers.ts";
 import * as bullmq from "../../libraries/bullmq.ts";
 import * as graphile from "../../libraries/graphile-worker.ts";
 import * as mesh from "../../libraries/mesh.ts";
-import { peerLoader } from "../../peers.ts";
-import type { Topic } from "../feature.ts";
-import { list } from "../trial.ts";
+import { list } from "../../libraries/trial.ts";
+import type { Topic } from "./feature.ts";
 
 const handler = (): void => {};
 const inGroups = (index: number) => ({ group: `g${index % 20}` });

@@ -4,8 +4,8 @@ import * as bullmq from "../../libraries/bullmq.ts";
 import * as graphile from "../../libraries/graphile-worker.ts";
 import * as mesh from "../../libraries/mesh.ts";
 import * as pgBoss from "../../libraries/pg-boss.ts";
-import type { Topic } from "../feature.ts";
-import type { Trial } from "../trial.ts";
+import type { Trial } from "../../libraries/trial.ts";
+import type { Topic } from "./feature.ts";
 
 export const enqueues: Topic = {
   name: "enqueues",

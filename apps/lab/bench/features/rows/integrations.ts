@@ -13,9 +13,9 @@ import { meshCommand, startProgram } from "../../../src/program.ts";
 import { eventually, freePort } from "../../../src/service-process.ts";
 import { SLOTS } from "../../libraries/library.ts";
 import * as mesh from "../../libraries/mesh.ts";
+import { counter, list, type Trial } from "../../libraries/trial.ts";
 import { OVERVIEW } from "../../tasks/dashboard.ts";
-import type { Topic } from "../feature.ts";
-import { counter, list, type Trial } from "../trial.ts";
+import type { Topic } from "./feature.ts";
 
 const TOKEN = "token-of-the-benchmark";
 

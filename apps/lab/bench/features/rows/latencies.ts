@@ -7,8 +7,16 @@ import * as dbos from "../../libraries/dbos.ts";
 import * as graphile from "../../libraries/graphile-worker.ts";
 import * as mesh from "../../libraries/mesh.ts";
 import * as pgBoss from "../../libraries/pg-boss.ts";
-import type { Feature, Topic } from "../feature.ts";
-import { type Call, type Counter, counter, list, repeat, type Trial, timeCall } from "../trial.ts";
+import {
+  type Call,
+  type Counter,
+  counter,
+  list,
+  repeat,
+  type Trial,
+  timeCall,
+} from "../../libraries/trial.ts";
+import type { Feature, Topic } from "./feature.ts";
 
 /** Handlers last from 80% to 120% of N ms, so that they do not keep step with a poll. */
 const DURATIONS = [0.8, 0.9, 1, 1.1, 1.2];

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import * as bullmq from "../../libraries/bullmq.ts";
 import * as mesh from "../../libraries/mesh.ts";
 import * as pgBoss from "../../libraries/pg-boss.ts";
-import type { Topic } from "../feature.ts";
-import { list, type Trial } from "../trial.ts";
+import { list, type Trial } from "../../libraries/trial.ts";
+import type { Topic } from "./feature.ts";
 
 const LOOKUPS = 10;
 const DELAYED = () => ({ delaySeconds: 3600 });

@@ -4,8 +4,8 @@ import * as bullmq from "../../libraries/bullmq.ts";
 import { SLOTS } from "../../libraries/library.ts";
 import * as mesh from "../../libraries/mesh.ts";
 import * as pgBoss from "../../libraries/pg-boss.ts";
-import type { Topic } from "../feature.ts";
-import { list, type Trial } from "../trial.ts";
+import { list, type Trial } from "../../libraries/trial.ts";
+import type { Topic } from "./feature.ts";
 
 const DAY = 86_400_000;
 const OWNER = { owner: "bench" };

@@ -5,8 +5,8 @@ import * as bullmq from "../../libraries/bullmq.ts";
 import * as dbos from "../../libraries/dbos.ts";
 import { SLOTS } from "../../libraries/library.ts";
 import * as mesh from "../../libraries/mesh.ts";
-import type { Topic } from "../feature.ts";
-import { list, repeat, type Trial } from "../trial.ts";
+import { list, repeat, type Trial } from "../../libraries/trial.ts";
+import type { Topic } from "./feature.ts";
 
 const TEN_KB = "x".repeat(10_000);
 

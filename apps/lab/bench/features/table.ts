@@ -1,8 +1,9 @@
 // The tables of features.md.
-import { type Feature, peersOf } from "../features/feature.ts";
-import type { Usage } from "../features/trial.ts";
+
+import { formatNumber, median, table } from "../base/tables.ts";
 import { libraryNamed } from "../libraries/catalog.ts";
-import { formatNumber, median, table } from "./tables.ts";
+import type { Usage } from "../libraries/trial.ts";
+import { type Feature, peersOf } from "./rows/feature.ts";
 
 /** The samples of one row, library and size, or why it has none. */
 export type Outcome = readonly Usage[] | "timed out" | "failed";

@@ -2,13 +2,13 @@ import { addAbortListener } from "node:events";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
-import { isPostgres } from "./libraries/library.ts";
+import { type Child, startProcess } from "../base/processes.ts";
+import type { Sample } from "../base/stopwatch.ts";
+import { query, type Servers } from "../base/storage.ts";
+import { figure } from "../base/tables.ts";
+import { isPostgres } from "../libraries/library.ts";
+import { type Assignment, TASK_PROGRAM, type Task, type Work } from "../tasks/task.ts";
 import type { Options } from "./options.ts";
-import { type Child, startProcess } from "./processes.ts";
-import { figure } from "./report/tables.ts";
-import { query, type Servers } from "./storage.ts";
-import type { Sample } from "./tasks/stopwatch.ts";
-import { type Assignment, TASK_PROGRAM, type Task, type Work } from "./tasks/task.ts";
 
 export const TIMEOUT_MS = 600_000;
 

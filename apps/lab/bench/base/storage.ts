@@ -7,7 +7,7 @@ import pg from "pg";
 import {
   type LinkProcess,
   startLinkProcess,
-} from "../../../packages/scheduler/test/support/link-process.ts";
+} from "../../../../packages/scheduler/test/support/link-process.ts";
 import { peerLoader } from "./peers.ts";
 
 export type StorageKind = "postgres" | "redis" | "sqlite";

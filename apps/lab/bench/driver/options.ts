@@ -2,11 +2,10 @@ import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { LIBRARY_NAMES, libraryNamed } from "./libraries/catalog.ts";
-import type { Target } from "./libraries/library.ts";
-import type { Page } from "./report/pages.ts";
+import { LIBRARY_NAMES, libraryNamed } from "../libraries/catalog.ts";
+import type { Target } from "../libraries/library.ts";
 
-export const ROOT: string = fileURLToPath(new URL("../../..", import.meta.url));
+export const ROOT: string = fileURLToPath(new URL("../../../..", import.meta.url));
 
 const FLAGS = {
   sections: { type: "string" },
@@ -81,10 +80,21 @@ export interface Options {
   readonly writesPage: boolean;
 }
 
+/** What the options select from a page. */
+interface Selectable {
+  readonly name: string;
+  readonly isFeatures?: boolean;
+  readonly sections: readonly {
+    readonly name: string;
+    readonly workloads: readonly string[];
+    readonly libraries: readonly string[];
+  }[];
+}
+
 export function parseOptions(
   args: string[],
   environment: NodeJS.ProcessEnv,
-  pages: readonly Page[],
+  pages: readonly Selectable[],
 ): Options {
   const { values } = parseArgs({ args, options: FLAGS });
   const { workloads, libraries, set, mesh, peers, profile, print } = values;
@@ -125,7 +135,7 @@ export function parseOptions(
 }
 
 function select(
-  pages: readonly Page[],
+  pages: readonly Selectable[],
   lists: { sections?: string; workloads?: string; libraries?: string },
 ): Pick<Options, "sections" | "workloads" | "libraries"> {
   const allowed = pages.flatMap((page) => [page, ...page.sections]).map(({ name }) => name);

@@ -1,4 +1,4 @@
-import type { Trial } from "./trial.ts";
+import type { Trial } from "../../libraries/trial.ts";
 
 export type Store = "postgres" | "sqlite" | "memory";
 export type Peer = "bullmq" | "pgBoss" | "graphile" | "dbos";

@@ -6,13 +6,13 @@ import { runInThisContext } from "node:vm";
 import "@mesh/scheduler/postgres";
 import "@mesh/scheduler/sqlite";
 import type { Pool } from "pg";
-import { FEATURES } from "../features/catalog.ts";
-import { measureOf } from "../features/feature.ts";
-import { type Caller, countTraffic, runTrial, timeCall, usage } from "../features/trial.ts";
+import { type Child, startProcess } from "../base/processes.ts";
 import { libraryNamed } from "../libraries/catalog.ts";
 import type { Target } from "../libraries/library.ts";
 import { poolOf } from "../libraries/mesh.ts";
-import { type Child, startProcess } from "../processes.ts";
+import { type Caller, countTraffic, runTrial, timeCall, usage } from "../libraries/trial.ts";
+import { FEATURES } from "./catalog.ts";
+import { measureOf } from "./rows/feature.ts";
 
 export type Request =
   | { readonly kind: "measure"; readonly target: Target; feature: string; size: number }

@@ -1,4 +1,4 @@
-import type { Sample } from "../tasks/stopwatch.ts";
+import type { Sample } from "./stopwatch.ts";
 
 /** A page of results. Its other parts come from its sections. */
 export interface Layout {

@@ -2,22 +2,22 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { publishSection } from "../../../../packages/config/benchmark-page.mjs";
-import { SLOTS } from "../libraries/library.ts";
-import type { Section } from "../measure.ts";
-import { ROOT } from "../options.ts";
-import { VERSIONS } from "../peers.ts";
-import { backlog } from "../sections/backlog.ts";
-import { badDays } from "../sections/bad-days.ts";
-import { children } from "../sections/children.ts";
-import { dashboard } from "../sections/dashboard.ts";
-import { empty, sqlite } from "../sections/empty.ts";
-import { featureSections } from "../sections/features.ts";
-import { manage } from "../sections/manage.ts";
-import { operations } from "../sections/operations.ts";
-import { ordinary, snapshot } from "../sections/ordinary.ts";
-import { transactions } from "../sections/transactions.ts";
-import { updatePage } from "./tables.ts";
+import { publishSection } from "../../../packages/config/benchmark-page.mjs";
+import { VERSIONS } from "./base/peers.ts";
+import { updatePage } from "./base/tables.ts";
+import type { Section } from "./driver/measure.ts";
+import { ROOT } from "./driver/options.ts";
+import { SLOTS } from "./libraries/library.ts";
+import { backlog } from "./sections/backlog.ts";
+import { badDays } from "./sections/bad-days.ts";
+import { children } from "./sections/children.ts";
+import { dashboard } from "./sections/dashboard.ts";
+import { empty, sqlite } from "./sections/empty.ts";
+import { featureSections } from "./sections/features.ts";
+import { manage } from "./sections/manage.ts";
+import { operations } from "./sections/operations.ts";
+import { ordinary, snapshot } from "./sections/ordinary.ts";
+import { transactions } from "./sections/transactions.ts";
 
 export interface Page {
   /** The name of its file, without `.md`. */

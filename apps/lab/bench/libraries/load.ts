@@ -1,5 +1,5 @@
 // The Jobs that every library gets, and the check that each ran once.
-import type { FlowLoad, Handler, Job } from "../libraries/library.ts";
+import type { FlowLoad, Handler, Job } from "./library.ts";
 
 export const CALLERS = 32;
 export const BULK_SIZE = 1000;

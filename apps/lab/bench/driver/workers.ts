@@ -1,14 +1,14 @@
 // The benchmark's side of the long-running worker processes in tasks/serve.ts.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { isPostgres } from "./libraries/library.ts";
+import { startProcess } from "../base/processes.ts";
+import { query } from "../base/storage.ts";
+import { isPostgres } from "../libraries/library.ts";
+import type { Load } from "../libraries/load.ts";
+import type { Command, Reading } from "../tasks/serve.ts";
+import type { Serve } from "../tasks/task.ts";
+import { TASK_PROGRAM } from "../tasks/task.ts";
 import { assign, type Bench, compileCacheOf, deadline, runTask, type Subject } from "./measure.ts";
-import { startProcess } from "./processes.ts";
-import { query } from "./storage.ts";
-import type { Load } from "./tasks/load.ts";
-import type { Command, Reading } from "./tasks/serve.ts";
-import type { Serve } from "./tasks/task.ts";
-import { TASK_PROGRAM } from "./tasks/task.ts";
 
 export const HANDLER_MS = 25;
 export const ROUND_TRIP_MS = 2;

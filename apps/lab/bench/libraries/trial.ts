@@ -4,9 +4,9 @@ import { subscribe } from "node:diagnostics_channel";
 import { EventEmitter, once } from "node:events";
 import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { isPostgres, type Place } from "../libraries/library.ts";
-import { median } from "../report/tables.ts";
-import { now } from "../tasks/stopwatch.ts";
+import { now } from "../base/stopwatch.ts";
+import { median } from "../base/tables.ts";
+import { isPostgres, type Place } from "./library.ts";
 
 /** Totals of a process, or the figures of one unit. */
 export type Usage = Readonly<Record<"ms" | "roundTrips" | "kilobytes", number>>;
