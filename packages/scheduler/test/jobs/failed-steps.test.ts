@@ -257,6 +257,20 @@ describe.each(EVERY_TRACKING)("%s", (_, schedulerOf) => {
     expect((await run()).status).toBe("succeeded");
   });
 
+  it("a loser that never started is no other path after an unlisted error", async () => {
+    const { runner } = stepsOf();
+    const { run } = await schedulerOf(async (context) => {
+      const run = runner(context);
+      await run("card", 1).catch((error) => error.constructor.name);
+      const loser = async () => await run("loser");
+      await Promise.race([(async () => [await null])(), loser(), run("b")]);
+      await setTimeout(5);
+      await run("c");
+      await run("d", 0, { delaySeconds: 60 });
+    });
+    expect((await run()).status).toBe("succeeded");
+  });
+
   it.each([false, true])(
     "a retry that repeats nothing is reported (cause: %s)",
     async (hasCause) => {

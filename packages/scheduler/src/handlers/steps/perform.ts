@@ -122,7 +122,8 @@ async function resultOf(state: StepsState, item: PendingOperation): Promise<unkn
   ) {
     await nextIteration();
     const detour = detourOf(state);
-    if (detour) throw detour;
+    // An overtaken operation came before the missing one in the earlier execution too.
+    if (detour && isOvertaken(state, item) === false) throw detour;
   }
   const history = { isFinal: failures.isFinal, repeat: failures.repeatOf(operation) };
   const own = operationJournalOf(state.execution, journal, operation.stored, item.origin, history);
