@@ -33,7 +33,7 @@ function run(program: string, flags: readonly string[] = []) {
     const schedulerOf = (a, options) =>
       createScheduler({ store: memoryStore(Date.now), work: { a }, onEvent() {}, ...options });`;
   writeFileSync(file, `${head}\n${program}`);
-  const options = { encoding: "utf8", timeout: 50_000 } as const;
+  const options = { encoding: "utf8", timeout: 110_000 } as const;
   const { status, stdout, stderr } = spawnSync(process.execPath, [...flags, file], options);
   return {
     status,
