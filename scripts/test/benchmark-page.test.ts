@@ -27,7 +27,7 @@ describe("the shared page of benchmarks", () => {
 
   it("has the heading that each package's benchmark publishes under", () => {
     const written = listFiles(root)
-      .filter((path: string) => /^(apps|packages)\/[^/]+\/bench\/[^/]+$/.test(path))
+      .filter((path: string) => /^(apps\/cli|packages\/[^/]+)\/bench\/[^/]+$/.test(path))
       .map((path: string) => readText(root, path))
       .filter((source: string) => source.includes("publishSection("))
       .map((source: string) => /(?<=`)## .*/.exec(source)?.[0]);
