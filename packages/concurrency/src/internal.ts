@@ -2,12 +2,14 @@
 // imports it bundles a copy, so nothing here may keep state or throw this package's error classes.
 
 export { type BackfillPlan, planBackfill, provesGap } from "./decide/backfill.ts";
+export { heldOccurrences } from "./decide/held.ts";
 export { overrunAt } from "./decide/overrun.ts";
-export { policyBesideRequestedRun } from "./decide/policy.ts";
+export { isCatchingUp, nextPace, type Pace, policyNow, troubleOf } from "./decide/pace.ts";
 export { continuesBacklog } from "./decide/turns.ts";
 export { DEPLOY_MS, skipAbsence } from "./edit/backlog.ts";
 export { ineffectiveSettings } from "./edit/ineffective-settings.ts";
 export { resolveOccurrence } from "./explain/decision.ts";
+export { explainHeld, explainTrouble, type Held } from "./explain/pace.ts";
 export { explainWait, type RunTimes } from "./explain/wait.ts";
 export { type DueJobs, decideBacklog } from "./flow/backlog.ts";
 export {

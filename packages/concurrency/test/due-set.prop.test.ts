@@ -14,7 +14,7 @@ import {
   stopRequest,
   type Wake,
 } from "../src/index.ts";
-import { policyBesideRequestedRun } from "../src/internal.ts";
+import { policyNow } from "../src/internal.ts";
 import { POLICIES } from "../src/model/spec.ts";
 import { activeRuns } from "../src/testing.ts";
 import { type Backlog, backlogs, dateOf } from "./backlogs.ts";
@@ -45,9 +45,11 @@ describe.each([...POLICIES, undefined])("under the policy %s", (policy) => {
     await fc.assert(law, { numRuns: 200 });
   });
 
-  it("Skip and Supersede act as Queue beside a backfill (D10)", () => {
-    const keepsPolicy = [undefined, "Allow", "Replace", "Forbid"].includes(policy);
-    strictEqual(policyBesideRequestedRun(policy), keepsPolicy ? policy : "Queue");
+  it("Skip and Supersede hold occurrences beside a backfill (D10)", () => {
+    const spec = { name: "s", schedule: "* * * * *", concurrencyPolicy: policy };
+    const found = policyNow(spec, {}, { now: 0, repairId: "b", hasActiveRun: true });
+    const holding = policy === "Skip" ? "Forbid" : "Queue";
+    strictEqual(found.policy, policy === "Skip" || policy === "Supersede" ? holding : policy);
   });
 });
 

@@ -54,6 +54,8 @@ export interface CronJobView {
   /** Who applied it with an owner. A prune for that owner may delete it. */
   readonly owner?: string;
   readonly nextAt?: number;
+  /** Only for a single CronJob: the occurrences that are due but wait, and the run that holds them. */
+  readonly held?: Interval & { readonly runId?: string | undefined };
   /** The outcome of the latest occurrence that has ended or was missed. */
   readonly lastOutcome?: "succeeded" | "failed" | "cancelled" | "missed";
   /** Why this schedule creates no runs at present, if it has a problem. */

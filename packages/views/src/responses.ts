@@ -111,6 +111,7 @@ export type Attention = {
   readonly condition?:
     | "blocked"
     | "behind"
+    | "replaced"
     | "overdue"
     | "unreachable"
     | "lost"

@@ -1,4 +1,5 @@
 import { explainDecision } from "@mesh/concurrency";
+import { explainHeld } from "@mesh/concurrency/internal";
 import { admitSchedule, describeTiming, timetable } from "@mesh/cron";
 import type { AboutView, CronJobView, DecisionView, RunView } from "@mesh/protocol";
 import { runColumns } from "../output/columns.ts";
@@ -52,6 +53,7 @@ export function cronJobLines(
         ["created", both(view.schedule.createdAt)],
         ["checkpoint", both(view.schedule.lastScheduleAt)],
         ["active", activeText(view)],
+        ["held", heldLines(view)[0]],
       ],
       paint,
     ),
@@ -60,6 +62,10 @@ export function cronJobLines(
     ...section("Last runs", runs.length === 0 ? [] : tableLines(runs, runColumns, paint), paint),
   ];
 }
+
+/** The line about the occurrences that are held now, if there are any. */
+export const heldLines = ({ held, schedule }: CronJobView): readonly string[] =>
+  held === undefined ? [] : [printable(explainHeld(held, schedule.spec))];
 
 /** The next three occurrences: UTC, the schedule's own zone, the reader's. */
 function nextLines(context: Context, view: CronJobView): readonly string[] {

@@ -30,19 +30,21 @@ export interface DecideOptions {
 /**
  * The first occurrence that has not come due by `now`; `undefined` if the schedule is suspended or
  * has ended. With `spreadSeconds` it can be in the past while its run waits for its delayed start.
+ * After a clock that was ahead, pass the `schedule` and `decided` that `recoverClock` returns.
  *
  * @example
  * nextOccurrenceOf(schedule, { now });
  */
 export function nextOccurrenceOf(
   state: ScheduleState,
-  options: { now: Instant; zones?: ZoneSource | undefined },
+  options: Pick<DecideOptions, "now" | "zones" | "decided">,
 ): Instant | undefined {
   checkState(state);
   const now = checkInstant(options?.now, "now");
   if (state.spec.suspended) return undefined;
   const after = Math.max(now - spreadOffsetMs(state), baseOf(state));
-  return following(openWindow(state, options.zones), after);
+  const decided = options.decided === undefined ? [] : copyDecided(options.decided);
+  return following(openWindow(state, options.zones, decided), after);
 }
 
 const ENGINE_ZONES: ZoneSource = /* @__PURE__ */ engineZones();

@@ -7,9 +7,9 @@ import { MINUTE } from "../model/window.ts";
  * A run is overdue this many occurrences after the next one was due. `MIN_TOLERANCE_MS` and
  * `MAX_TOLERANCE_MS` bound that time.
  */
-const TOLERATED_OCCURRENCES = 5;
+export const TOLERATED_OCCURRENCES = 5;
 const MIN_TOLERANCE_MS = 5 * MINUTE;
-const MAX_TOLERANCE_MS = 60 * MINUTE;
+export const MAX_TOLERANCE_MS: number = 60 * MINUTE;
 /** A run for which other runs wait has a successor at most this long after its start. */
 const MAX_TURN_MS = 1440 * MINUTE;
 

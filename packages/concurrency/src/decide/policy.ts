@@ -2,7 +2,6 @@ import type { Instant } from "@mesh/input";
 import type { Evidence, Outcome } from "../model/decision.ts";
 import type { Interval } from "../model/interval.ts";
 import { occurrenceName, secondsSuffix } from "../model/names.ts";
-import type { ScheduleSpec } from "../model/spec.ts";
 import type { ScheduleState } from "../model/state.ts";
 
 /** Adds the outcomes that the concurrency policy gives, and returns the ids of the runs to stop. */
@@ -64,17 +63,6 @@ export function passedOverIn({ rules, schedule, expired }: Evidence): Interval |
     count: before.count + expired.count,
     countIsExact: before.countIsExact && expired.countIsExact,
   };
-}
-
-/**
- * The policy to use for regular occurrences while a backfill or rerun is active. `Skip` and
- * `Supersede` become `Queue`, because `Skip` would drop further occurrences and `Supersede` would
- * cancel the backfill. The other policies stay the same.
- */
-export function policyBesideRequestedRun<P extends ScheduleSpec["concurrencyPolicy"]>(
-  policy: P,
-): P | "Queue" {
-  return policy === "Skip" || policy === "Supersede" ? "Queue" : policy;
 }
 
 /**

@@ -17,8 +17,13 @@ export interface TurnRun {
   readonly id: string;
   /** Whether `catchUpRuns` named it. */
   readonly isCatchUp?: boolean | undefined;
-  /** Whether it is a trigger, backfill, rerun or manual retry. Occurrences start before these. */
+  /**
+   * Whether it is a backfill or a manual retry, which starts only when no other run is waiting. Do
+   * not set it on a trigger or a rerun: a busy schedule would never start that.
+   */
   readonly isRequested?: boolean | undefined;
+  /** Whether an active run does no work now, because it waits or backs off. */
+  readonly isIdle?: boolean | undefined;
 }
 
 /** The result of {@link decideTurns}. */
@@ -29,12 +34,13 @@ export interface Turns {
 }
 
 /**
- * Which of a schedule's `waiting` runs start now. Under `Allow`, catch-up runs start one at a time
- * and all others at once. Under every other policy, one run starts, and only if none is `active`.
+ * Which of a schedule's `waiting` runs start now. Under `Allow`, a catch-up run starts when no other
+ * one is working, and all others at once. Under every other policy, one run starts, and only if
+ * none is `active`.
  *
  * List the waiting runs oldest first, with those that were just created. A run is active from its
  * turn until all of its work has stopped, also that of its children. Call this after each decision,
- * and whenever a run ends.
+ * and whenever a run ends or becomes idle.
  *
  * @example
  * decideTurns("Forbid", { active: [], waiting: [{ id: "a" }, { id: "b" }] });
@@ -48,11 +54,11 @@ export function decideTurns(
   }
   const active = checkRuns(checkObject(runs, "runs").active, "runs.active");
   const waiting = checkRuns(runs.waiting, "runs.waiting");
-  const takesTurn = ({ isCatchUp = false }: TurnRun): boolean =>
-    isCatchUp || (policy ?? "Allow") !== "Allow";
+  const isSerial = (policy ?? "Allow") !== "Allow";
+  const takesTurn = ({ isCatchUp = false }: TurnRun): boolean => isSerial || isCatchUp;
   const line = waiting.filter(takesTurn);
   const next = line.find(({ isRequested }) => !isRequested) ?? line[0];
-  const holder = active.find(takesTurn) ?? next;
+  const holder = active.find((run) => isSerial || (run.isCatchUp && !run.isIdle)) ?? next;
   const startIds = waiting.filter((run) => run === holder || !takesTurn(run)).map(({ id }) => id);
   if (holder === undefined || startIds.length === waiting.length) return { startIds };
   return { startIds, waitsFor: holder.id };
@@ -61,7 +67,7 @@ export function decideTurns(
 /**
  * The names of the runs of a decision that catch up on a backlog: all that it creates, unless the
  * newest is on time. That is so if it came due less than a minute ago, and not together with the
- * backlog. `since` is when the oldest unfinished catch-up run was created, if there is one.
+ * backlog. `since` is when the oldest catch-up run was created that works or waits for its turn.
  */
 export function catchUpRuns(
   decision: Decision,

@@ -1,6 +1,6 @@
 import { admitSchedule, describeTiming, localTime, timetable, type ZoneSource } from "@mesh/cron";
 import { checkInstant, checkList, checkObject, checkString, type Instant } from "@mesh/input";
-import type { Decision, Outcome, OutcomeReason } from "../model/decision.ts";
+import type { ActiveRun, Decision, Outcome, OutcomeReason } from "../model/decision.ts";
 import type { Interval } from "../model/interval.ts";
 import { mayHaveSeconds, type ScheduleSpec } from "../model/spec.ts";
 import type { ScheduleState } from "../model/state.ts";
@@ -102,13 +102,11 @@ export function explainDecision(
   return lines.join("\n");
 }
 
-/** The schedule's own policy, and the one of `policyBesideRequestedRun` if that was applied. */
+/** The schedule's own policy, and the one of `policyNow` if that was applied. */
 function explainPolicy({ schedule, evidence }: Decision): string {
   const { concurrencyPolicy: own = "Allow" } = schedule.spec;
   const { concurrencyPolicy: applied = "Allow" } = evidence.schedule.spec;
-  return own === applied
-    ? own
-    : `${own} (as ${applied} while a backfill, rerun or retry is active)`;
+  return own === applied ? own : `${own} (as ${applied} because of a backfill, rerun or retry)`;
 }
 
 /**
@@ -165,9 +163,12 @@ export function explainOccurrence(
     outcome.outcome === "create"
       ? outcome
       : { ...outcome, firstAt: minute, lastAt: minute, count: 1, countIsExact: true };
-  const runs = outcome.reason === "activeRun" ? ` (${active.map(({ id }) => id).join(", ")})` : "";
-  return `${explainOutcome(single, decision, when, verbs)}${runs}`;
+  const isBehindRun = outcome.reason === "activeRun" || outcome.reason === "queued";
+  return `${explainOutcome(single, decision, when, verbs)}${isBehindRun ? listRuns(active) : ""}`;
 }
+
+const listRuns = (active: readonly ActiveRun[]): string =>
+  active.length === 0 ? "" : ` (${active.map(({ id }) => id).join(", ")})`;
 
 /**
  * The instant that a question about `at` refers to: the start of its minute, or with `everySeconds`
@@ -263,7 +264,7 @@ function explainAbsence(
   minute: Instant,
   zones: ZoneSource | undefined,
 ): string | undefined {
-  const { createdAt, effectiveFrom } = evidence.schedule;
+  const { createdAt, effectiveFrom, suspendedAt } = evidence.schedule;
   const spec = {
     ...specAt(evidence.schedule, minute),
     suspended: evidence.schedule.spec.suspended,
@@ -285,7 +286,17 @@ function explainAbsence(
   if (effectiveFrom !== undefined && minute <= effectiveFrom && !isInBacklog) {
     return `${begin}nothing, because its times apply since an edit at ${when(effectiveFrom)}`;
   }
-  return spec.suspended ? `${begin}nothing yet, because the schedule is suspended` : undefined;
+  const { active, due, truncated } = evidence;
+  if (spec.suspended) {
+    const wasDue = minute > baseAt && minute + offsetMs <= (suspendedAt ?? -Infinity);
+    const cause = "because the schedule is suspended";
+    if (!wasDue) return `${begin}nothing yet, ${cause}`;
+    const runs = active.length === 0 ? "" : `, and ${explanations.activeRun}${listRuns(active)}`;
+    return `${begin}${verbs.hold}, ${cause}${runs}`;
+  }
+  // `missedScheduleLimit` has left it for a later decision.
+  if (!truncated || minute <= (due.at(-1) ?? Infinity)) return undefined;
+  return `${begin}${verbs.hold}, because ${explanations.queued}${listRuns(active)}`;
 }
 
 function explainAge(ageMs: number): string {

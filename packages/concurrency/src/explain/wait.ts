@@ -10,6 +10,8 @@ export interface RunTimes {
   readonly createdAt: Instant;
   /** When its turn came, if it had to wait for that. */
   readonly turnAt?: Instant | undefined;
+  /** Under `Skip`: the backfill, rerun or retry behind which its occurrence was held. */
+  readonly delayedBy?: string | undefined;
   readonly startedAt?: Instant | undefined;
   readonly endedAt?: Instant | undefined;
 }
@@ -45,7 +47,7 @@ export function explainWait(
   const isLate = createdAt - dueAt >= LATE_MS;
   const wasWaiting = startedAt !== undefined && startedAt - createdAt >= LATE_MS;
   if (!isLate && !wasWaiting) return undefined;
-  const why = isLate ? ` (${explainHold({ dueAt, createdAt }, facts)})` : "";
+  const why = isLate ? ` (${explainHold(run, facts)})` : "";
   const ahead = lastToEnd(others, createdAt, run.turnAt ?? -Infinity);
   const cause = ahead ? `in its turn after ${ahead.id}` : "once a worker or node took it";
   const queueTime = wasWaiting ? ` (${formatDuration(startedAt - createdAt)} later, ${cause})` : "";
@@ -56,11 +58,11 @@ export function explainWait(
 
 /** How long after `dueAt` a run was created, and why: a pause, an active run, or no decision. */
 function explainHold(
-  { dueAt, createdAt }: Pick<RunTimes, "dueAt" | "createdAt">,
+  { dueAt, createdAt, delayedBy }: RunTimes,
   { policy = "Allow", others = [], pause }: NonNullable<Parameters<typeof explainWait>[1]>,
 ): string {
   const isIn = (at: Instant): boolean => dueAt < at && at <= createdAt;
-  const holds = policy === "Forbid" || policy === "Queue" || policy === "Supersede";
+  const holds = delayedBy !== undefined || ["Forbid", "Queue", "Supersede"].includes(policy);
   const last = holds ? lastToEnd(others, dueAt + 1, createdAt) : undefined;
   const causes = [
     ...(pause !== undefined && pause.since <= dueAt && isIn(pause.until)
@@ -69,6 +71,7 @@ function explainHold(
     ...(last === undefined
       ? []
       : [`${last.id} was active until ${secondOf(last.endedAt as Instant)}`]),
+    ...(delayedBy === undefined || delayedBy === last?.id ? [] : [`${delayedBy} went first`]),
   ];
   const later = `${formatDuration(createdAt - dueAt)} later`;
   if (causes.length === 0) return `${later}, as nothing decided it before`;

@@ -1,4 +1,4 @@
-import { type Attention, formatCount, type Occurrences } from "@mesh/views";
+import { type Attention, formatCount, type Occurrences, type SchedulePage } from "@mesh/views";
 import { spanText } from "../format/times.ts";
 import { countOf, countOfOccurrences } from "../format/words.ts";
 import { type Action, type Control, interruption, listNames, type Outcome } from "./actions.ts";
@@ -106,11 +106,16 @@ export const suspend = (rows: readonly Named[]): Action => ({
   },
 });
 
-/** `passed` is what has come due during the pause, if that is known. */
-export const resume = (rows: readonly Named[], passed?: Occurrences): Action => ({
+/** A schedule's page knows what was held before the pause, and what has come due during it. */
+export const resume = (
+  rows: readonly Named[],
+  { behind, passed }: Pick<SchedulePage, "behind" | "passed"> = {},
+): Action => ({
   name: `Resume ${subjectOf(rows)}`,
   will:
-    "Scheduling continues with the next occurrence. " +
+    (behind
+      ? `Scheduling continues with the ${countOfOccurrences(behind)} held before the pause, due ${spanText(behind)}. `
+      : "Scheduling continues with what was held before the pause, or else the next occurrence. ") +
     (passed ? `The ${countOfOccurrences(passed)} ${spanText(passed)}` : "Those during the pause") +
     " will be skipped unless you catch up, and can be backfilled later.",
   ...scopeOf(rows),

@@ -89,7 +89,8 @@ export function AllClear(props: { readonly all: readonly ListedSchedule[]; reado
 const FOLD_VERBS: Partial<Record<NonNullable<Attention["condition" | "kind"]>, string>> = {
   overdue: "is overdue",
   blocked: "is blocked",
-  behind: "is behind",
+  behind: "is falling behind",
+  replaced: "has its runs replaced",
   failed: "failed",
   missed: "did not run",
   problem: "cannot be evaluated",

@@ -202,7 +202,7 @@ function nextOf(row: ListedSchedule, now: number, pausedUntil: number): number |
 }
 
 const isBacklog = ({ condition, count }: Attention): boolean =>
-  condition === "behind" || (condition === "blocked" && count > 1);
+  (condition === "behind" || condition === "blocked") && count > 1;
 
 const IDLE = {
   suspended: "resume to see",

@@ -35,7 +35,13 @@ export const errorExcerpt = (error: string, search = ""): string =>
   excerpt(error, error.toLowerCase().indexOf(search.toLowerCase()));
 
 /** The conditions whose message Mesh has written. */
-const OWN_TEXTS: readonly Attention["condition"][] = ["overdue", "noWorker", "behind", "blocked"];
+const OWN_TEXTS: readonly Attention["condition"][] = [
+  "overdue",
+  "noWorker",
+  "behind",
+  "blocked",
+  "replaced",
+];
 
 /**
  * A card's message. Mesh's own becomes a sentence with local times; a Job's output is unchanged.

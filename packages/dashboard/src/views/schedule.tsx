@@ -98,7 +98,7 @@ function Header({ row, now }: Props) {
             {idle === "ended" ? <span class="pill">ended</span> : null}
             <div class="row push">
               <ActionButton kind="main" action={runNow(row)} />
-              <ActionButton action={suspended ? resume([row], row.passed) : suspend([row])}>
+              <ActionButton action={suspended ? resume([row], row) : suspend([row])}>
                 {suspended ? "Resume" : "Pause"}
               </ActionButton>
               <ActionButton kind="danger" action={remove(row)}>
@@ -127,7 +127,7 @@ function Header({ row, now }: Props) {
 
 /** What keeps the schedule from running now, and what has piled up. */
 function State({ row }: Pick<Props, "row">) {
-  const { namespace, spec, problem, removedAt, suspendedAt, passed, waitsFor } = row;
+  const { namespace, spec, problem, removedAt, suspendedAt, passed, behind, waitsFor } = row;
   if (removedAt !== undefined) {
     return (
       <p class="card caution">
@@ -148,6 +148,8 @@ function State({ row }: Pick<Props, "row">) {
             </>
           )}
           . {passed && `Passed since: ${countOfOccurrences(passed)}, ${spanText(passed)}.`}
+          {behind &&
+            ` Held before the pause, and still due after it: ${countOfOccurrences(behind)}, ${spanText(behind)}.`}
         </p>
       )}
       {waitsFor && (

@@ -137,8 +137,10 @@ export async function readCronJob(
   namespace: string,
   name: string,
 ): Promise<CronJobView> {
-  const [view] = await viewsOf(fleet, [await requireSchedule(fleet, namespace, name)]);
-  return view as CronJobView;
+  const record = await requireSchedule(fleet, namespace, name);
+  const [view] = await viewsOf(fleet, [record]);
+  const held = await fleet.scheduler.schedules.held(record);
+  return { ...(view as CronJobView), ...(held && { held }) };
 }
 
 export async function readCronJobs(
@@ -167,14 +169,22 @@ async function viewsOf(
 ): Promise<readonly CronJobView[]> {
   const jobs = await fleet.scheduler.schedules.unfinishedRuns(records, SHOWN_WAITING);
   const outcomes = await fleet.scheduler.schedules.lastOutcomes(records.map(({ uid }) => uid));
-  return records.map((record) => {
+  const times = await fleet.scheduler.schedules.nextRunTimes(records);
+  return records.map((record, i) => {
     const { namespace, name, template, owner } = record;
     const jobTemplate = templateOf(name, readStored<JobTemplate>(template, { work: "" }));
     const active = jobs.filter(({ scheduleUid }) => scheduleUid === record.uid).flatMap(activeOf);
     const lastOutcome = outcomes.get(record.uid);
     const last = lastOutcome && { lastOutcome };
     const owned = owner === undefined ? {} : { owner };
-    return { namespace, jobTemplate, active, ...owned, ...last, ...scheduleOf(fleet, record) };
+    return {
+      namespace,
+      jobTemplate,
+      active,
+      ...owned,
+      ...last,
+      ...scheduleOf(fleet, record, times[i]),
+    };
   });
 }
 
@@ -208,12 +218,15 @@ function activeOf(job: StoredJob): readonly ActiveRun[] {
 function scheduleOf(
   { scheduler }: Fleet,
   { state, uid, name, problem: known }: ScheduleRecord,
+  nextAt: number | undefined,
 ): Pick<CronJobView, "schedule" | "nextAt" | "problem"> {
   const nothing = { v: 1, uid, spec: { name, schedule: "" }, generation: 0, createdAt: 0 } as const;
   const stored = readStored<CronJobView["schedule"]>(state, nothing);
   try {
     const schedule = parseScheduleState(stored);
-    const nextAt = nextOccurrenceOf(schedule, { now: scheduler.now(), zones: scheduler.zones });
+    // This throws for an expression or a zone that this server cannot read.
+    if (nextAt === undefined)
+      nextOccurrenceOf(schedule, { now: scheduler.now(), zones: scheduler.zones });
     const problem = known === undefined ? {} : { problem: known };
     return { schedule, ...(nextAt === undefined ? {} : { nextAt }), ...problem };
   } catch (error) {

@@ -98,6 +98,8 @@ const WARNING = new RegExp(
     "notStopping",
     "not-notified",
     "clockAhead",
+    "behind",
+    "replaced",
     "unused",
     "agent-refused",
     "unknown",

@@ -20,6 +20,9 @@ export type Incident =
   /** The occurrence of `at` has been neither started nor given up. */
   | { readonly kind: "overdue"; readonly at: number; readonly reason: string }
   | { readonly kind: "overrun"; readonly reason: string }
+  /** Its lag keeps growing, or its runs are all replaced. */
+  | { readonly kind: "lagging"; readonly reason: string }
+  | { readonly kind: "keepingUp" }
   | { readonly kind: "succeeded"; readonly run: string }
   /** The run of a notified blockage has ended without a failure. */
   | { readonly kind: "unblocked"; readonly run: string };
@@ -99,6 +102,12 @@ function describe(incident: Incident): Description {
         predicate: `is overdue: ${incident.reason}`,
         reason: incident.reason,
       };
+    case "lagging": {
+      const { reason } = incident;
+      return { type: "overdue", predicate: `does not keep up: ${reason}`, reason };
+    }
+    case "keepingUp":
+      return { type: "recovered", predicate: "has recovered: it keeps up again" };
     case "succeeded":
       return { type: "recovered", predicate: `has recovered: ${incident.run} succeeded` };
     case "unblocked":

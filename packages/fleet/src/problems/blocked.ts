@@ -11,6 +11,7 @@ import {
 import type { Fleet } from "../model/fleet.ts";
 import { stateOf } from "../resources/job-lookup.ts";
 import { alertOf, areSkipsNotified, type Incident, NOTIFIED_SKIPS } from "./alert-rule.ts";
+import { laggingSchedules, paceKey } from "./pace.ts";
 import { GRACE_MS, type Problem, since } from "./problem.ts";
 
 const MAX_SCHEDULES = 1_000;
@@ -41,10 +42,15 @@ export function blockingRunOf(key: string): Readonly<Record<"uid" | "id", string
   return uid === undefined || id === undefined ? undefined : { uid, id };
 }
 
-/** Schedules with a run that takes too long. Each is one problem, about its oldest run. */
+/**
+ * Schedules that do not keep up, and those with a run that takes too long. Each of the latter is one
+ * problem, about its oldest run.
+ */
 export async function blockedSchedules(fleet: Fleet): Promise<readonly Problem[]> {
-  const problems = [...(await overrunning(fleet)), ...(await holding(fleet))];
-  return [...new Map(problems.map((problem) => [problem.key, problem])).values()];
+  const lagging = await laggingSchedules(fleet);
+  const laggingKeys = new Set(lagging.map(({ key }) => key));
+  const problems = [...(await overrunning(fleet)), ...(await holding(fleet, laggingKeys))];
+  return [...lagging, ...new Map(problems.map((problem) => [problem.key, problem])).values()];
 }
 
 /** Schedules with a run that is active long after its successor was due, under any policy. */
@@ -70,10 +76,14 @@ function overrun({ scheduler }: Fleet, schedule: Schedule, run: StoredJob): Bloc
   return { at: found.at, detail, incident: { kind: "overrun", reason } };
 }
 
-/** Schedules that hold or skip occurrences because of a run that is still active. */
-async function holding(fleet: Fleet): Promise<readonly Problem[]> {
+/** Schedules that hold or skip occurrences because of an active run, unless they lag anyway. */
+async function holding(
+  fleet: Fleet,
+  laggingKeys: ReadonlySet<string>,
+): Promise<readonly Problem[]> {
   const { scheduler } = fleet;
-  const candidates = await scheduler.monitoring.blocked(MAX_SCHEDULES);
+  const blocked = await scheduler.monitoring.blocked(MAX_SCHEDULES);
+  const candidates = blocked.filter(({ uid }) => !laggingKeys.has(paceKey(uid)));
   if (candidates.length === 0) return [];
   const loaded = await scheduler.jobs.load(candidates.flatMap(runKeysOf));
   const jobs = new Map(loaded.map((job) => [keyText(job), job]));

@@ -5,6 +5,7 @@ import { findNode, isWorking } from "../nodes/registry.ts";
 import { type Alert, alertOf, type Scheduled, type Step, stepOf } from "./alert-rule.ts";
 import { blockedKey, blockingRunOf } from "./blocked.ts";
 import { blockedStepKey, findStepRun } from "./containers.ts";
+import { uidOfPaceKey } from "./pace.ts";
 
 /** The notification that a problem is over. */
 export interface Recovery {
@@ -25,7 +26,10 @@ export async function findRecoveries(fleet: Fleet, keys: Keys): Promise<readonly
     ...(await recoveredNodes(fleet, keys)),
   ];
   for (const key of keys.closed) {
-    const notice = (await endedWait(fleet, key, keys)) ?? (await endedNodeProblem(fleet, key));
+    const notice =
+      (await endedWait(fleet, key, keys)) ??
+      (await endedLag(fleet, key)) ??
+      (await endedNodeProblem(fleet, key));
     if (notice !== undefined) recoveries.push({ closedKey: key, key, notice });
   }
   return recoveries;
@@ -60,6 +64,16 @@ async function endedNodeProblem(fleet: Fleet, key: string): Promise<Alert | unde
   const problem = module === undefined ? ofNode : `a problem with module ${module}`;
   const message = `Node ${node} no longer has ${problem}`;
   return { type: "recovered", message, namespace: "", schedule: "", node, module };
+}
+
+/** A CronJob that was deleted, or is failing, has not recovered. */
+async function endedLag(fleet: Fleet, key: string): Promise<Alert | undefined> {
+  const uid = uidOfPaceKey(key);
+  if (uid === undefined || (await isFailing(fleet, uid))) return undefined;
+  const [found] = await fleet.scheduler.schedules.list({ uid, limit: 1 });
+  return (
+    found && alertOf({ namespace: found.namespace, schedule: found.name }, { kind: "keepingUp" })
+  );
 }
 
 /** A CronJob that is failing or blocked has not recovered yet, so it gets no recovery here. */
@@ -108,7 +122,7 @@ async function unblockedSchedules(
   fleet: Fleet,
   { closed, open }: Keys,
 ): Promise<readonly Recovery[]> {
-  const blocked = new Set(open.map((key) => blockingRunOf(key)?.uid));
+  const blocked = new Set(open.map((key) => blockingRunOf(key)?.uid ?? uidOfPaceKey(key)));
   const recoveries = new Map<string, Recovery>();
   for (const closedKey of closed) {
     const run = blockingRunOf(closedKey);

@@ -1,7 +1,7 @@
 import type { Interval } from "@mesh/concurrency";
 import { type Diagnostic, type Instant, nearestName, problem, quote } from "@mesh/input";
 import { typeError } from "../errors/errors.ts";
-import { type RunView, runView, type ScheduleView, scheduleView } from "../inspect/views.ts";
+import { type RunView, runView, type ScheduleView, scheduleViews } from "../inspect/views.ts";
 import { explainWhy } from "../inspect/why-schedule.ts";
 import type { When } from "../model/enqueued-job.ts";
 import type { ScheduleKey } from "../model/records.ts";
@@ -20,6 +20,7 @@ import {
   suspendAll,
 } from "../schedules/edit.ts";
 import { rerunJob, trigger } from "../schedules/manual-runs.ts";
+import { removalEvent } from "../schedules/removal.ts";
 import { ignoreEnded } from "../stores/database.ts";
 import type { ListedRun, RunFilter, Trouble } from "../stores/listing.ts";
 import { checkLimit, checkOnly, namespaceOf } from "../validation/input.ts";
@@ -195,7 +196,10 @@ export function scheduleCalls(
     async remove(schedule, options) {
       const key = scheduleKey("remove", schedule, options);
       const transaction = options?.transaction;
-      return removeSchedule(await ready(transaction), key, transaction);
+      const runtime = await ready(transaction);
+      await removeSchedule(runtime, key, transaction);
+      // The caller may still roll back, so no event reports a removal inside a transaction.
+      if (transaction === undefined) runtime.emit(removalEvent(key, runtime.store.now()));
     },
   };
 }
@@ -233,7 +237,7 @@ function listCalls(ready: () => Promise<Runtime>): Pick<ScheduleCalls, "schedule
       const from = after === undefined ? undefined : keyAfter(after, namespace);
       const name = key && declaredName && identityOf(namespaceOf(options), declaredName, key).name;
       const filter = { namespace, name, declaredName, after: from, limit };
-      return (await runtime.store.listSchedules(filter)).map((one) => scheduleView(one, runtime));
+      return scheduleViews(runtime, await runtime.store.listSchedules(filter));
     },
     async runs(options = {}) {
       return (await findRuns(ready, options)).map(runView);

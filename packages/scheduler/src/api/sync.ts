@@ -1,7 +1,9 @@
+import { isDeepStrictEqual } from "node:util";
 import { type Diagnostic, quote } from "@mesh/input";
 import { typeError } from "../errors/errors.ts";
 import { checkStoredInput } from "../jobs/input-checks.ts";
 import type { ScheduleFacts } from "../model/records.ts";
+import type { SyncedList } from "../model/schedule-notes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { CronJobInput, PreparedSchedule } from "../schedules/edit.ts";
 import {
@@ -11,6 +13,7 @@ import {
   warningsOf,
 } from "../schedules/edit.ts";
 import { latestByName, planRemovals, planStep, type Step } from "../schedules/owners.ts";
+import { removalEvent } from "../schedules/removal.ts";
 import { namespaceOf } from "../validation/input.ts";
 import { checkCallOptions, type InNamespace } from "./arguments.ts";
 import type { SchedulesByDefinition } from "./by-definition.ts";
@@ -28,6 +31,8 @@ export interface Synced {
   readonly updated: number;
   readonly restored: number;
   readonly removed: number;
+  /** Schedules that the list omits, but that stay while another live worker lists them. */
+  readonly kept?: number | undefined;
   readonly unchanged: number;
   /** Warnings about the schedules that changed. Each pointer starts with an index of the list. */
   readonly warnings: readonly Diagnostic[];
@@ -37,6 +42,7 @@ export interface Synced {
 export interface SyncCalls {
   /**
    * Applies the list and removes the owner's other schedules in the namespace, all or nothing.
+   * One that another live worker has synced is removed only when the last such worker has stopped.
    * A schedule that an earlier `sync` removed is restored with its history and checkpoint,
    * within `keepDays.ledger`; it runs what came due meanwhile only if that was at most 15 minutes.
    * After that time, the unstarted runs of a removed schedule are cancelled, as by `remove`.
@@ -54,22 +60,23 @@ export function syncCalls(ready: () => Promise<Runtime>): SyncCalls {
     async sync(schedules: readonly CronJobInput[], options) {
       checkArguments(schedules, options);
       const runtime = await ready();
-      const { store } = runtime;
       const { owner } = options;
       const namespace = namespaceOf(options);
       await refreshDefaultsFor(runtime, schedules);
       const list = await prepareAll(runtime, schedules, namespace);
       await runtime.definitions?.refresh();
       const names = list.map(({ identity }) => identity.name);
-      const { steps, removed } = await store.editSchedules({ namespace, owner, names }, (stored) =>
-        planSync(runtime, list, stored, owner),
-      );
-      const counts = { created: 0, updated: 0, restored: 0, removed, unchanged: 0 };
+      const { steps, omitted } = await editAll(runtime, list, { namespace, owner, names });
+      const removed = omitted.filter(({ deletedAt }) => deletedAt !== undefined);
+      const kept = omitted.length - removed.length;
+      const counts = { created: 0, updated: 0, restored: 0, removed: removed.length, unchanged: 0 };
+      for (const record of removed) runtime.emit(removalEvent(record, runtime.store.now()));
       for (const { outcome, schedule, passedOver } of steps) {
         counts[outcome] += 1;
         emitPassedOver(runtime, schedule.identity, passedOver);
       }
-      return { ...counts, warnings: warningsOfChanged(runtime, steps) };
+      await noteList(runtime, { namespace, owner, names });
+      return { ...counts, ...(kept > 0 && { kept }), warnings: warningsOfChanged(runtime, steps) };
     },
   };
 }
@@ -114,11 +121,40 @@ function withPosition(error: unknown, index: number, name: unknown): unknown {
   return error;
 }
 
+type Scope = Omit<SyncedList, "by">;
+
+/** Stores the list. It reads the lists of other workers only if it would remove a schedule. */
+async function editAll(
+  runtime: Runtime,
+  list: readonly PreparedSchedule[],
+  scope: Scope,
+  others?: readonly SyncedList[],
+): Promise<ReturnType<typeof planSync>["answer"]> {
+  const { store, synced } = runtime;
+  const answer = await store.editSchedules(scope, (stored) => {
+    const plan = planSync(runtime, list, stored, { owner: scope.owner, others: others ?? [] });
+    return others || plan.answer.omitted.length === 0 ? plan : { answer: undefined, changes: [] };
+  });
+  if (answer !== undefined) return answer;
+  const ofOthers = (await store.syncedLists()).filter(({ by }) => by !== synced.id);
+  return editAll(runtime, list, scope, ofOthers);
+}
+
+/** Has the workers of this scheduler list these schedules, in place of the owner's earlier ones. */
+async function noteList({ synced }: Runtime, scope: Scope): Promise<void> {
+  const before = synced.lists.find(
+    ({ namespace, owner }) => namespace === scope.namespace && owner === scope.owner,
+  );
+  if (isDeepStrictEqual(before?.names, scope.names)) return;
+  synced.lists = [...synced.lists.filter((one) => one !== before), { ...scope, by: synced.id }];
+  await Promise.all(synced.savers.values().map((save) => save()));
+}
+
 function planSync(
   runtime: Runtime,
   list: readonly PreparedSchedule[],
   stored: readonly ScheduleFacts[],
-  owner: string,
+  { owner, others }: { readonly owner: string; readonly others: readonly SyncedList[] },
 ) {
   const latest = latestByName(stored);
   const steps = list.map((one, index) => {
@@ -130,9 +166,9 @@ function planSync(
     }
   });
   const listed = new Set(list.map(({ identity }) => identity.name));
-  const removals = planRemovals(runtime, stored, listed);
+  const removals = planRemovals(runtime, stored, listed, others);
   const changes = [...steps.flatMap(({ change }) => change ?? []), ...removals];
-  return { answer: { steps, removed: removals.length }, changes };
+  return { answer: { steps, omitted: removals.map(({ record }) => record) }, changes };
 }
 
 function warningsOfChanged(runtime: Runtime, steps: readonly Step[]): readonly Diagnostic[] {

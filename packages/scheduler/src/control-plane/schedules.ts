@@ -1,12 +1,18 @@
 import type { Interval } from "@mesh/concurrency";
+import { type Held, isCatchingUp } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
-import { overdueSince } from "@mesh/views";
+import { type Attention, overdueSince } from "@mesh/views";
+import { attentionOfTrouble } from "../dashboard/attention.ts";
+import { waitingOf } from "../inspect/held.ts";
 import { mergedTest, mergesBehindRuns } from "../inspect/merged-occurrences.ts";
+import { nextRunTimes } from "../inspect/next-runs.ts";
 import { FAILURE_WINDOW_MS } from "../inspect/open-failures.ts";
+import { findTroubles } from "../inspect/troubles.ts";
 import { explainTurn } from "../inspect/why-job.ts";
 import { startTrimmer } from "../jobs/history-limits.ts";
 import type { LedgerRecord, ScheduleKey, ScheduleRecord } from "../model/records.ts";
 import { runKeysOf } from "../model/schedule.ts";
+import { scheduleNotesOf } from "../model/schedule-notes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Loop } from "../runtime/loop.ts";
 import type { CronJob, Edited } from "../schedules/edit.ts";
@@ -83,6 +89,10 @@ export interface ScheduleOperations {
   namespacesWith(name: string, namespaces: readonly string[]): Promise<readonly string[]>;
   /** Returns each schedule's active runs, and the first `limit` that wait for their turn. */
   unfinishedRuns(records: readonly ScheduleRecord[], limit: number): Promise<readonly StoredJob[]>;
+  /** Returns each schedule's next occurrence that will get a run. */
+  nextRunTimes(records: readonly ScheduleRecord[]): Promise<readonly (Instant | undefined)[]>;
+  /** Returns the occurrences that are due but wait, and the run that they wait for. */
+  held(record: ScheduleRecord): Promise<Held | undefined>;
   /** Says which run a run waits for. Undefined unless it waits for its turn. */
   explainTurn(run: StoredJob): Promise<string | undefined>;
   /** Lists ledger rows, newest first. */
@@ -159,6 +169,8 @@ export function scheduleOperations(runtime: Runtime, sql: ControlPlaneSql): Sche
       const listed = keys.length === 0 ? [] : await store.loadJobs(keys);
       return [...listed, ...(await store.blockedRuns(records, limit))];
     },
+    nextRunTimes: (records) => nextRunTimes(runtime, records),
+    held: async (record) => (await waitingOf(runtime, record)).held,
     explainTurn: async (run) => (await explainTurn(store, run))?.message,
     runs: (filter) => store.listRuns(filter),
     async evidence(uid, { through, limit }) {
@@ -190,9 +202,12 @@ export interface MonitoringOperations {
   }): Promise<readonly Pick<ScheduleSummary, "uid" | "wakeAt" | "problem">[]>;
   /**
    * Lists schedules whose concurrency policy holds, or may have dropped, the last occurrence.
-   * Those that merge such occurrences into their next run are left out.
+   * Those that merge such occurrences into their next run are left out, and so are those that are
+   * catching up.
    */
   blocked(limit: number): Promise<readonly BlockedSchedule[]>;
+  /** Lists the schedules whose lag keeps growing, or whose runs are all replaced. */
+  troubled(): Promise<readonly { readonly uid: string; readonly attention: Attention }[]>;
   /** Lists each schedule's oldest run that is on a worker or between attempts, oldest first. */
   oldestRuns(query: {
     readonly createdBy: Instant;
@@ -220,7 +235,7 @@ export interface MonitoringOperations {
 /** A schedule that may be blocked by one of its `runs`. */
 export type BlockedSchedule = Pick<
   ScheduleRecord,
-  "uid" | "namespace" | "name" | "state" | "runs" | "baseAt" | "waitsForRun"
+  "uid" | "namespace" | "name" | "state" | "runs" | "baseAt" | "waitsForRun" | "notes"
 >;
 
 /** A failed run as the ledger records it. */
@@ -271,8 +286,14 @@ export function monitoringOperations(runtime: Runtime, sql: ControlPlaneSql): Mo
       // SQLite returns booleans as numbers.
       return rows
         .filter(({ state }) => !mergesBehindRuns(state))
+        .filter(({ notes }) => !isCatchingUp(scheduleNotesOf({ notes: notes ?? "{}" }).pace ?? {}))
         .map((row) => ({ ...row, waitsForRun: Boolean(row.waitsForRun) }));
     },
+    troubled: async () =>
+      (await findTroubles(runtime)).map((one) => ({
+        uid: one.schedule.uid,
+        attention: attentionOfTrouble(one),
+      })),
     oldestRuns: ({ createdBy, limit }) => sql.query(sql.oldestRuns, [createdBy, limit]),
     missed: (uid, { after, limit }) => sql.query(sql.missedOccurrences, [uid, after, limit]),
     async wasMerged(schedule, lastAt) {

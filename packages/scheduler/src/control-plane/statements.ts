@@ -159,7 +159,7 @@ function scheduleStatements(database: SqlDialect) {
         order by uid limit $2) p`,
 
     /** $1 limit. Patterns, because parsing one damaged state would fail the whole query. */
-    blockedSchedules: `select uid, namespace, name, state, runs, base_at as "baseAt",
+    blockedSchedules: `select uid, namespace, name, state, runs, notes, base_at as "baseAt",
         waits_for_run as "waitsForRun"
       from ${schedules} s
       where deleted_at is null and problem is null and state not like '%"suspended":true%'

@@ -12,9 +12,9 @@ import {
   findOpenFailures,
 } from "../inspect/open-failures.ts";
 import { OVERDUE_REASON, overdueMarks, overdueOf } from "../inspect/overdue.ts";
+import { findTroubles, MAX_TROUBLED, type ScheduleTrouble } from "../inspect/troubles.ts";
 import { loadMissedSpecs, ownExitCode, specOf, summaryOf, whyNotRun } from "../inspect/views.ts";
 import { asWoken } from "../inspect/woken.ts";
-import { RECHECK_MS } from "../jobs/blocked-runs.ts";
 import { lastErrorOf, withoutKey } from "../jobs/error-pattern.ts";
 import { sumOf } from "../model/collections.ts";
 import { storedState } from "../model/job-state.ts";
@@ -28,15 +28,12 @@ import {
   type ScheduleKey,
   type ScheduleRecord,
 } from "../model/records.ts";
-import { runKeysOf } from "../model/schedule.ts";
 import { waitingSince } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { blockingOverrun, describeOverrun } from "../schedules/overrun.ts";
 import type { Buckets, ListedRun, RunCount } from "../stores/listing.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { countFilled, findFilledMarks, readFilledTimes } from "./filled-gaps.ts";
 import { findRefusedJobs } from "./refused-jobs.ts";
-import { awaitedRunOf, findBacklogs, occurrencesOf } from "./schedule-page.ts";
 
 // The dashboard's "Needs attention" list and timeline, which no method of a scheduler returns.
 
@@ -102,7 +99,7 @@ async function findAttention(
     ? [
         ...(await findMore(runtime, waiting)),
         ...(await findRefusedJobs(runtime, waiting)),
-        ...(await findBlocked(runtime)),
+        ...(await findLagging(runtime)),
       ]
     : [];
   const overdue = await findOverdue(runtime);
@@ -126,37 +123,30 @@ async function findOverdue(runtime: Runtime): Promise<readonly Attention[]> {
   }));
 }
 
-/** From this many waiting occurrences, a schedule needs attention even if no run takes too long. */
-const MIN_BEHIND = 5;
+/** The schedules that do not keep up. */
+async function findLagging(runtime: Runtime): Promise<readonly Attention[]> {
+  const troubles = await findTroubles(runtime);
+  return troubles.map((one) => attentionOfTrouble(one, troubles.length >= MAX_TROUBLED));
+}
 
-/** The schedules that wait for a run that takes too long, or have fallen behind. */
-async function findBlocked(runtime: Runtime): Promise<readonly Attention[]> {
-  const { store, zones } = runtime;
-  const now = store.now();
-  const schedules = await store.listSchedules({ waitingUntil: now + RECHECK_MS, limit: SHOWN });
-  const keys = schedules.flatMap(runKeysOf);
-  const runs = Map.groupBy(
-    keys.length === 0 ? [] : await store.loadJobs(keys),
-    (run) => run.scheduleUid ?? "",
-  );
-  const backlogs = await findBacklogs(runtime, schedules);
-  return schedules.flatMap((schedule): Attention | readonly Attention[] => {
-    const names = namesOf(schedule, schedules.length >= SHOWN);
-    const item = { kind: "problem", namespace: schedule.namespace, ...names, work: "" } as const;
-    const overrun = blockingOverrun(schedule, runs.get(schedule.uid) ?? [], zones);
-    const backlog = backlogs.get(schedule.uid);
-    if (overrun !== undefined && overrun.at <= now) {
-      const at = isoText(overrun.at);
-      const { count = 1, countIsExact = true } = backlog ?? {};
-      const when = { firstAt: at, lastAt: at, count, countIsExact };
-      const message = describeOverrun(overrun);
-      return { ...item, condition: "blocked", jobId: overrun.runId, ...when, message };
-    }
-    if (backlog === undefined || backlog.count < MIN_BEHIND) return [];
-    const jobId = awaitedRunOf(schedule);
-    const message = "they start one at a time, each when the run before it has ended";
-    return { ...item, condition: "behind", jobId, ...occurrencesOf(backlog), message };
-  });
+export function attentionOfTrouble(trouble: ScheduleTrouble, hasUnlistedKeys = false): Attention {
+  const { schedule, condition, since, message, runId: jobId, held } = trouble;
+  const { count = 1, countIsExact = true } = (condition !== "replaced" && held) || {};
+  const at = isoText(since);
+  return {
+    kind: "problem",
+    condition,
+    namespace: schedule.namespace,
+    ...namesOf(schedule, hasUnlistedKeys),
+    work: "",
+    // Cancelling a run helps only if that run hangs.
+    ...(condition === "blocked" && { jobId }),
+    firstAt: at,
+    lastAt: at,
+    count,
+    countIsExact,
+    message,
+  };
 }
 
 /** The fields by which the dashboard labels a schedule, and folds the keys of one name. */

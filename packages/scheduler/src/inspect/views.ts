@@ -2,7 +2,6 @@ import {
   explainReason,
   isScheduleSpecError,
   isScheduleStateError,
-  nextOccurrenceOf,
   type OutcomeReason,
   parseScheduleState,
   type ScheduleSpec,
@@ -17,13 +16,14 @@ import { decodeInput } from "../model/input.ts";
 import { factsOf, parentOf, readJob, startsOf, type WorkState } from "../model/job-state.ts";
 import { explainCause } from "../model/losses.ts";
 import type { JobRecord, ScheduleRecord } from "../model/records.ts";
-import { type JobTemplate, scheduleFields, stateOf } from "../model/schedule.ts";
+import { type JobTemplate, scheduleFields } from "../model/schedule.ts";
 import { decodeOutcome, parseStoredValue } from "../model/values.ts";
 import { isRealTime } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { type JobDataEntry, logOf } from "../stores/job-data.ts";
 import type { ListedRun } from "../stores/listing.ts";
 import type { InternalStore } from "../stores/store.ts";
+import { nextRunTimes } from "./next-runs.ts";
 import { type ChildCounts, childCounts, type UnreadView, unreadView } from "./wait-views.ts";
 
 /** A schedule, as listed by `schedules`. */
@@ -55,7 +55,15 @@ export interface ScheduleView {
   readonly problem?: string | undefined;
 }
 
-export function scheduleView(record: ScheduleRecord, runtime: Runtime): ScheduleView {
+export async function scheduleViews(
+  runtime: Runtime,
+  records: readonly ScheduleRecord[],
+): Promise<readonly ScheduleView[]> {
+  const times = await nextRunTimes(runtime, records);
+  return records.map((record, i) => scheduleView(record, dateOf(times[i])));
+}
+
+function scheduleView(record: ScheduleRecord, nextRunAt: Date | undefined): ScheduleView {
   const { uid, namespace, name, template, wakeAt, waitsForRun, problem } = record;
   const { declaredName, key, owner } = record;
 
@@ -68,22 +76,13 @@ export function scheduleView(record: ScheduleRecord, runtime: Runtime): Schedule
     name,
     spec,
     ...(declaredName !== undefined && { ...declared, id: name, spec: { ...spec, ...declared } }),
-    ...present({ owner, nextRunAt: nextRunAt(record, runtime) }),
+    ...present({ owner, nextRunAt }),
     jobTemplate: decodeInput(JSON.parse(template) as JobTemplate),
     createdAt: new Date(createdAt),
     ...(wakeAt === undefined || waitsForRun ? {} : { nextAt: new Date(wakeAt) }),
     waitsForRun,
     ...(problem === undefined ? {} : { problem }),
   };
-}
-
-function nextRunAt(record: ScheduleRecord, { store, zones }: Runtime): Date | undefined {
-  try {
-    return dateOf(nextOccurrenceOf(stateOf(record), { now: store.now(), zones }));
-  } catch {
-    // Its next evaluation stores the error as its `problem`.
-    return undefined;
-  }
 }
 
 /** The outcome of one occurrence, or of consecutive occurrences without a run. */

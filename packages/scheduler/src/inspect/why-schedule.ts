@@ -7,8 +7,10 @@ import {
 } from "@mesh/concurrency";
 import type { RunTimes } from "@mesh/concurrency/internal";
 import {
+  explainHeld,
   explainWait,
   mayHaveSeconds,
+  timesOf as occurrencesOf,
   resolveOccurrence,
   spreadOffsetMs,
 } from "@mesh/concurrency/internal";
@@ -17,7 +19,7 @@ import { currentTask } from "@mesh/jobs";
 import { startWindowMs } from "@mesh/jobs/internal";
 import { summarizeError } from "@mesh/views";
 import { countAttempts, MISSES_DEADLINE } from "../model/events.ts";
-import { readJob, storedState, type WorkState } from "../model/job-state.ts";
+import { factsOf, readJob, storedState, type WorkState } from "../model/job-state.ts";
 import { explainCause } from "../model/losses.ts";
 import { isBlocked, leaseExpiredAt } from "../model/phase.ts";
 import type { ScheduleKey, ScheduleRecord } from "../model/records.ts";
@@ -26,6 +28,7 @@ import type { Runtime } from "../runtime/context.ts";
 import { decideFacts } from "../schedules/decide.ts";
 import { pauseText, unknownSchedule } from "../schedules/edit.ts";
 import type { ListedRun } from "../stores/listing.ts";
+import { waitingOf } from "./held.ts";
 import { isOverdueAt, OVERDUE_REASON } from "./overdue.ts";
 import { reasonText, summaryOf, whyNotRun } from "./views.ts";
 import { explainJobWait } from "./why-job.ts";
@@ -59,14 +62,17 @@ export async function whyFacts(
     const facts = explainDecision(decision, { zones, isHypothetical: true });
     const overdue =
       (await isOverdueAt(runtime, record)) && `it is overdue, because ${OVERDUE_REASON}`;
-    return [[suspension, overdue, facts].filter(Boolean).join("\n")];
+    const { held } = await waitingOf(runtime, record);
+    const holds = held && explainHeld(held, decision.schedule.spec);
+    return [[suspension, overdue, holds, facts].filter(Boolean).join("\n")];
   }
   const { minute, run, others } = await rowsAt(runtime, record, at);
   const decisions = run === undefined ? [] : await decisionsAt(runtime, run);
   const isOverdue = run === undefined && (await isOverdueAt(runtime, record, minute));
   const isForgotten =
     run === undefined && minute < store.now() - keep.ledgerMs && minute > stateOf(record).createdAt;
-  const isDue = run === undefined && awaitsDecision(decision, minute);
+  const isOccurrence = occurrencesOf(decision.evidence.schedule, zones).first(minute - 1, minute);
+  const isDue = !run && isOccurrence !== undefined && awaitsDecision(decision, minute, record);
   const sentence = isDue
     ? `${utc(minute)}: it is due, and ${suspension ?? "about to be decided"}`
     : run !== undefined && decisions.length === 0
@@ -110,9 +116,17 @@ async function rowsAt({ store, zones }: Runtime, record: ScheduleRecord, at: Ins
   return { minute, run, others: rows.filter((one) => !decided.includes(one) && isRelated(one)) };
 }
 
-/** Whether an unstored decision settles this minute, or holds it for a run that it creates. */
-function awaitsDecision({ outcomes }: Decision, minute: Instant): boolean {
+/**
+ * Whether an unstored decision settles this minute, or holds it for a run that it creates. What it
+ * drops behind a run is stored late, and so counts as decided.
+ */
+function awaitsDecision(decision: Decision, minute: Instant, record: ScheduleRecord): boolean {
+  const { outcomes, evidence } = decision;
+  const { due, truncated, active, now, offsetMs = 0 } = evidence;
   const createsRun = outcomes.some(({ outcome }) => outcome === "create");
+  if (!createsRun && record.waitsForRun && active.length > 0) return false;
+  const isBeyondLimit = truncated && minute > (due.at(-1) as Instant) && minute + offsetMs <= now;
+  if (isBeyondLimit) return createsRun;
   return outcomes.some((one) => {
     if (one.outcome === "create") return one.at === minute;
     return (one.outcome !== "hold" || createsRun) && one.firstAt <= minute && minute <= one.lastAt;
@@ -180,7 +194,8 @@ function timesOf({ row, job }: ListedRun): RunTimes | undefined {
   if (attempts === undefined) return undefined;
   // Unblocking a run moves the creation time in its state, from which its deadline counts.
   const turnAt = storedState(job).job?.createdAt ?? createdAt;
-  const times = { id, dueAt: row.lastAt, createdAt, startedAt, endedAt };
+  const { delayedBy } = factsOf(job);
+  const times = { id, dueAt: row.lastAt, createdAt, delayedBy, startedAt, endedAt };
   return turnAt > createdAt ? { ...times, turnAt } : times;
 }
 

@@ -1,11 +1,10 @@
-import type { Decision, ScheduleState, TurnRun } from "@mesh/concurrency";
-import { decideSchedule, decideTurns } from "@mesh/concurrency";
-import { policyBesideRequestedRun, scheduleOfRun } from "@mesh/concurrency/internal";
+import { decideTurns, type ScheduleState, type TurnRun } from "@mesh/concurrency";
+import { scheduleOfRun } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { transitionJob } from "@mesh/jobs";
 import { deadlineStartAt } from "@mesh/jobs/internal";
 import { factsOf, notesOf, readJob, startTimesOf, storedState } from "../model/job-state.ts";
-import { asBlocked, isActive, isBlocked, isRequestedRun, queuedFrom } from "../model/phase.ts";
+import { asBlocked, fillsGaps, isActive, isBlocked, isIdle, queuedFrom } from "../model/phase.ts";
 import {
   BLOCKED_RUNS,
   type JobRecord,
@@ -27,13 +26,14 @@ export const RECHECK_MS = 30_000;
 /** A schedule that waits for children polls at this interval: only cancelled ones wake it. */
 const CHILDREN_RECHECK_MS = 1_000;
 
-/** Whether a backfill, rerun or retry is active, or has unfinished children. */
-export function isRepairActive({ record, runs, withChildren = [] }: ScheduleFacts): boolean {
+/** The id of a backfill, rerun or retry that is active, or has unfinished children. */
+export function activeRepairOf(facts: ScheduleFacts): string | undefined {
+  const { record, runs, withChildren = [] } = facts;
   const ids = new Set([...runs.filter(isActive).map(({ id }) => id), ...withChildren]);
   // The id tells a backfill or rerun from the run of an occurrence even after its Job is deleted.
   return (
-    [...ids].some((id) => (scheduleOfRun(id) ?? record.name) !== record.name) ||
-    runs.some((run) => ids.has(run.id) && wasReopened(run))
+    [...ids].find((id) => (scheduleOfRun(id) ?? record.name) !== record.name) ??
+    runs.find((run) => ids.has(run.id) && wasReopened(run))?.id
   );
 }
 
@@ -60,6 +60,8 @@ export interface TurnChange {
   readonly jobs: readonly JobRecord[];
   /** The writes that unblock stored runs. */
   readonly writes: readonly JobWrite[];
+  /** The added and stored runs that get their turn, as they were before. */
+  readonly started: readonly JobRecord[];
   /** When to look at the active runs again, if anything waits for them. */
   readonly recheckAt: Instant;
 }
@@ -85,12 +87,12 @@ export function takeTurns(
   const runs = facts.runs.flatMap((run) => (written.has(run.id) ? written.get(run.id) : run) ?? []);
   const ended = endedRunsWithChildren({ ...facts, runs: [...runs, ...added] });
   const active: TurnRun[] = [
-    ...runs.filter(isActive).map(turnRunOf),
-    ...ended.map((id) => ({ id, isCatchUp: id === record.blockedBy })),
+    ...runs.filter(isActive).map((run) => turnRunOf(run, now)),
+    ...ended.map((id) => ({ id })),
   ];
   if (active.length === 0 && turnHolder !== undefined) active.push({ id: turnHolder });
   const blocked = runs.filter(isBlocked);
-  const waiting = [...blocked, ...added].map(turnRunOf);
+  const waiting = [...blocked, ...added].map((run) => turnRunOf(run, now));
   const { startIds, waitsFor } = decideTurns(concurrencyPolicy, { active, waiting });
   const starts = new Set(startIds);
   const ids = [...active.map(({ id }) => id), ...startIds];
@@ -109,36 +111,21 @@ export function takeTurns(
     },
     jobs: added.map((run) => (starts.has(run.id) ? run : asBlocked(run))),
     writes: blocked.filter(({ id }) => starts.has(id)).map((run) => unblock(run, now)),
+    started: [...blocked, ...added].filter(({ id }) => starts.has(id)),
     recheckAt: hasUnseen ? now : now + recheckMs,
   };
 }
 
-const turnRunOf = (run: JobRecord): TurnRun => ({
+const turnRunOf = (run: JobRecord, now: Instant): TurnRun => ({
   id: run.id,
   isCatchUp: isCatchUp(run),
-  isRequested: isRequestedRun(run),
+  isRequested: fillsGaps(run),
+  isIdle: isIdle(run, now),
 });
 
 /**
- * Calls `decideSchedule` with the concurrency policy that applies while a backfill or rerun is
- * active. The returned schedule keeps its own policy.
- */
-export function decideBesideRequestedRun(
-  ...[schedule, active, options]: Parameters<typeof decideSchedule>
-): Decision {
-  const { spec } = schedule;
-  const concurrencyPolicy = policyBesideRequestedRun(spec.concurrencyPolicy);
-  const decision = decideSchedule(
-    { ...schedule, spec: { ...spec, concurrencyPolicy } },
-    active,
-    options,
-  );
-  return { ...decision, schedule: { ...decision.schedule, spec } };
-}
-
-/**
  * While all schedules are suspended, unblocks the next runs of the schedules whose runs these
- * writes have ended. Schedule decisions normally do that, but none are made during a suspension.
+ * writes have ended or postponed. Decisions normally do that, but a suspension has none.
  */
 export async function unblockDuringPause(
   store: WriteStore,

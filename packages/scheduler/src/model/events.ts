@@ -31,9 +31,12 @@ export interface SchedulerEvent {
     | "run.superseded"
     | "run.expired"
     | "schedule.backfillIncomplete"
+    | "schedule.behind"
     | "schedule.blocked"
     | "schedule.clockAhead"
     | "schedule.problem"
+    | "schedule.removed"
+    | "schedule.replaced"
     | "schedules.suspended"
     | "schedules.resumed"
     | "work.changed"
@@ -82,6 +85,15 @@ export function jobEvent(
   { at, message }: Pick<SchedulerEvent, "at" | "message">,
 ): SchedulerEvent {
   return { type, at, namespace, jobId, work, message };
+}
+
+/** An event about one schedule. */
+export function scheduleEvent(
+  type: SchedulerEvent["type"],
+  key: ScheduleKey,
+  details: Pick<SchedulerEvent, "at" | "message" | "jobId" | "occurrences">,
+): SchedulerEvent {
+  return { type, namespace: key.namespace, ...scheduleFields(key), ...details };
 }
 
 export function reopenedEvent(record: JobRecord, at: Instant): SchedulerEvent {

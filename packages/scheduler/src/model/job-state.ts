@@ -26,6 +26,8 @@ export interface JobFacts {
   readonly standsFor?: Interval | undefined;
   /** The run was created with a backlog, or late. */
   readonly isCatchUp?: true | undefined;
+  /** Under `Skip`: the backfill, rerun or retry behind which the run's occurrence was held. */
+  readonly delayedBy?: string | undefined;
   /** Not to be started before this instant. */
   readonly startAt?: Instant | undefined;
   /** The `traceparent` of the enqueuing span. */

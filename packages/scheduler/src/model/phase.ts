@@ -53,6 +53,9 @@ export const isReserved = ({ reservedUntil = -Infinity }: JobRecord, now: Instan
 
 export const isDue = (job: JobRecord, now: Instant): boolean => (job.dueAt ?? Infinity) <= now;
 
+/** Queued for a later time, because it waits, backs off or is delayed. */
+export const isIdle = (job: JobRecord, now: Instant): boolean => (job.dueAt ?? now) > now;
+
 /** When the Job's lease expired, if it has: its worker is then presumed lost. */
 export function leaseExpiredAt(job: JobRecord, now: Instant): Instant | undefined {
   const end = job.leaseExpiresAt;
@@ -66,9 +69,13 @@ export const asBlocked = (job: JobRecord): JobRecord => ({
   deadlineAt: undefined,
 });
 
-/** Whether a blocked run is a trigger, backfill, rerun or retry. `RUN_RANK` does this in SQL. */
+/** Whether a blocked run is a trigger, backfill, rerun or retry. */
 export const isRequestedRun = (run: JobRecord): boolean =>
   run.history !== undefined || factsOf(run).origin !== "schedule";
+
+/** Whether a blocked run is a backfill or retry, which goes last. `RUN_RANK` does this in SQL. */
+export const fillsGaps = (run: JobRecord): boolean =>
+  run.history !== undefined || factsOf(run).origin?.startsWith("backfill:") === true;
 
 /** Why a queued Job got its due time. */
 export function delayOf(

@@ -123,12 +123,17 @@ export interface ScheduleRecord extends ScheduleKey {
   /** When to decide next; absent while it waits for the end of a run, or for an edit. */
   readonly wakeAt?: Instant | undefined;
   readonly waitsForRun: boolean;
-  /** The ids of the runs that were active at the last decision, as a JSON list. */
+  /**
+   * The ids of the runs that were active at the last decision, as a JSON list. They can include
+   * those of a removed schedule with the same name.
+   */
   readonly runs: string;
   /** The id of the run for which its blocked runs wait. Absent if it has none. */
   readonly blockedBy?: string | undefined;
   /** Why it cannot be decided. */
   readonly problem?: string | undefined;
+  /** Its `ScheduleNotes` as JSON, if it has any. */
+  readonly notes?: string | undefined;
   readonly deletedAt?: Instant | undefined;
 }
 
@@ -163,7 +168,7 @@ export interface ScheduleFacts {
   readonly record: ScheduleRecord;
   /**
    * The records of its `runs`, as far as they are still there, and then its first blocked runs:
-   * those of occurrences before the requested ones, and each oldest first.
+   * backfills and retries after the others, and each oldest first.
    */
   readonly runs: readonly JobRecord[];
   /** The ids among its `runs` that have an unfinished child, at any depth. */
@@ -172,6 +177,10 @@ export interface ScheduleFacts {
   readonly runTimes?: readonly Instant[] | undefined;
   /** The ledger's rows after the base, or after now: some are there only if a clock was ahead. */
   readonly ahead: readonly LedgerRecord[];
+  /** It is removed, and a new schedule has its name. */
+  readonly hasSuccessor?: boolean | undefined;
+  /** Its owner's last `sync` omits it, and so does the list of every live worker by now. */
+  readonly isAbandoned?: boolean | undefined;
   /** Ids of its new runs that other Jobs already use; set only after a conflict. */
   readonly namesInUse?: readonly string[] | undefined;
 }

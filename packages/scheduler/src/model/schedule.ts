@@ -1,8 +1,19 @@
 import { createHash } from "node:crypto";
-import { parseScheduleState, type ScheduleState } from "@mesh/concurrency";
+import {
+  type ClockRecovery,
+  parseScheduleState,
+  recoverClock,
+  type ScheduleState,
+} from "@mesh/concurrency";
 import { DEPLOY_MS } from "@mesh/concurrency/internal";
 import { type Instant, isLabel } from "@mesh/input";
-import type { JobKey, ScheduleFacts, ScheduleKey, ScheduleRecord } from "./records.ts";
+import type {
+  JobKey,
+  LedgerRecord,
+  ScheduleFacts,
+  ScheduleKey,
+  ScheduleRecord,
+} from "./records.ts";
 import type { WorkSpec } from "./spec.ts";
 
 export const MAX_SCHEDULE_NAME = 100;
@@ -53,6 +64,21 @@ export type JobTemplate = Omit<WorkSpec, "name">;
 
 export function stateOf(record: Pick<ScheduleRecord, "state">): ScheduleState {
   return parseScheduleState(JSON.parse(record.state));
+}
+
+/** The state as a decision takes it. `ahead` has the ledger's rows after the base, or after now. */
+export function recoveredState(
+  record: ScheduleRecord,
+  ahead: readonly LedgerRecord[],
+  now: Instant,
+): ClockRecovery {
+  // An expired run keeps its name, so it counts as created.
+  const decided = ahead.map(({ outcome, jobId, firstAt, lastAt, count, countIsExact }) =>
+    outcome === "create" || jobId !== undefined
+      ? ({ outcome: "create", at: lastAt } as const)
+      : ({ outcome, firstAt, lastAt, count, countIsExact } as const),
+  );
+  return recoverClock(stateOf(record), { now, decided });
 }
 
 /** The message of a run that the removal of its schedule has cancelled. */

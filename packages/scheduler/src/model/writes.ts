@@ -374,10 +374,15 @@ const withoutOldMessages = (tasks: WorkState["tasks"]): WorkState["tasks"] =>
 
 /**
  * The uid of the schedule that may wait for this write: the end of its run, or of a cancelled
- * child, which is how the children of an ended run end.
+ * child, which is how the children of an ended run end. A catch-up run also passes on its turn when
+ * it waits or backs off.
  */
 export function scheduleWokenBy({ before, next, endsRun }: JobWrite): string | undefined {
-  if (!endsRun) return undefined;
+  if (!endsRun) {
+    const { scheduleUid, dueAt = -Infinity } = before;
+    const isPostponed = scheduleUid !== undefined && (next?.dueAt ?? -Infinity) > dueAt;
+    return isPostponed && factsOf(before).isCatchUp ? scheduleUid : undefined;
+  }
   const isCancelled = before.status === "cancelled" || next?.status === "cancelled";
   return before.scheduleUid ?? (isCancelled ? parentOf(before)?.run?.scheduleUid : undefined);
 }

@@ -11,6 +11,7 @@ import type {
 import type { EnqueueOptions, WorkByName } from "../model/handler-context.ts";
 import type { JobFacts, RunHistory } from "../model/job-state.ts";
 import type { JobRecord, KeptRecords } from "../model/records.ts";
+import type { SyncedList } from "../model/schedule-notes.ts";
 import type { WorkSpec } from "../model/spec.ts";
 import type { Scrub } from "../model/values.ts";
 import type { KeepDays, Retention } from "../model/writes.ts";
@@ -56,9 +57,19 @@ export interface WorkerRuntime {
   /** The passes that failed when they last ran: together they are one outage of the store. */
   readonly failing: Set<unknown>;
   readonly untrimmed: Untrimmed;
+  readonly synced: OwnLists;
   readonly recorder?: Recorder | undefined;
   /** Present where OpenTelemetry is installed. */
   readonly telemetry?: Telemetry | undefined;
+}
+
+/** What this scheduler has synced, which its workers keep from being removed. */
+export interface OwnLists {
+  /** The `by` of its lists. */
+  readonly id: string;
+  lists: readonly SyncedList[];
+  /** For each listed worker, by its id: stores its heartbeat, and with it the lists. */
+  readonly savers: Map<string, () => Promise<unknown>>;
 }
 
 /** The schedules that may have more finished runs than their history limits allow. */

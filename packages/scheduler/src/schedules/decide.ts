@@ -1,14 +1,13 @@
 import type { ActiveRun, Decision, Outcome, ScheduleState } from "@mesh/concurrency";
-import { baseOf, catchUpRuns, decideSchedule, recoverClock, stopRequest } from "@mesh/concurrency";
-import { continuesBacklog } from "@mesh/concurrency/internal";
+import { baseOf, catchUpRuns, decideSchedule, stopRequest } from "@mesh/concurrency";
+import { continuesBacklog, nextPace, policyNow } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { activeRun, createJob } from "@mesh/jobs";
 import { backoffLimitOf, startLimitOf } from "@mesh/jobs/internal";
 import {
-  decideBesideRequestedRun,
+  activeRepairOf,
   hasMoreBlocked,
   isCatchUp,
-  isRepairActive,
   type TurnChange,
   takeTurns,
 } from "../jobs/blocked-runs.ts";
@@ -19,7 +18,14 @@ import { jobEvents, outcomesOf } from "../model/events.ts";
 import type { WorkState } from "../model/job-state.ts";
 import { factsOf, historyOf, newRecord, readJob } from "../model/job-state.ts";
 import { lossOf } from "../model/losses.ts";
-import { isActive, isBlocked, isFinished, isQueued, isRequestedRun } from "../model/phase.ts";
+import {
+  isActive,
+  isBlocked,
+  isFinished,
+  isIdle,
+  isQueued,
+  isRequestedRun,
+} from "../model/phase.ts";
 import type {
   JobRecord,
   JobWrite,
@@ -28,7 +34,8 @@ import type {
   ScheduleFacts,
   ScheduleRecord,
 } from "../model/records.ts";
-import { type JobTemplate, stateOf } from "../model/schedule.ts";
+import { type JobTemplate, recoveredState } from "../model/schedule.ts";
+import { scheduleNotesOf, withScheduleNotes } from "../model/schedule-notes.ts";
 import type { WorkSpec } from "../model/spec.ts";
 import { advanceJob } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -45,21 +52,17 @@ export function decideFacts(
   /** What became of runs that were lost, or are to stop. */
   readonly events: readonly SchedulerEvent[];
   readonly aheadUntil?: Instant;
+  /** Whether a run gets its turn. */
+  readonly hasStarted?: boolean;
   /** The change only stops runs, and the decision is made again at once. */
   readonly isPostponed?: true;
 } {
-  const { record, runs, ahead, namesInUse } = facts;
+  const { record, runs } = facts;
   const { updates, active } = readRuns(runtime, facts, now);
-  const { schedule, decided, aheadUntil } = recoverClock(stateOf(record), {
-    now,
-    decided: ahead.map(rowOf),
-  });
-  const { zones } = runtime;
-  const decide = isRepairActive(facts) ? decideBesideRequestedRun : decideSchedule;
-  const since = runs.find((run) => !isFinished(run) && isCatchUp(run))?.createdAt;
-  const options = { now, zones, decided, namesInUse };
-  let decision = decide(schedule, active, options);
-  if (continuesBacklog(decision, since)) decision = decide(schedule, [], options);
+  const late = runs.filter((run) => !isFinished(run) && isCatchUp(run));
+  const since = late[0]?.createdAt;
+  const { decision, aheadUntil, ...repair } = decideNow(runtime, facts, { now, active, since });
+  const { schedule } = decision;
   const stops = new Set(decision.stopRunIds);
   const runsNow = updates.map((run) =>
     stops.has(run.before.id)
@@ -69,30 +72,39 @@ export function decideFacts(
   const events = runsNow.flatMap((run) => run.events);
   const stopped = runsNow.flatMap(({ write }) => (write ? withFollowUp(runtime, write) : []));
   // The decision would also stop the blocked runs that are not loaded, so stop all of those first.
-  if (hasMoreBlocked(facts) && stops.has(runs.findLast(isBlocked)?.id as string)) {
+  if (hasMoreBlocked(facts) && runs.some((run) => isBlocked(run) && stops.has(run.id))) {
     const change = { record: { ...record, wakeAt: now }, writes: stopped };
     return { decision, events, change, isPostponed: true };
   }
-  const catchUps = new Set(catchUpRuns(decision, { since }));
+  const inLine = late.find((run) => !isIdle(run, now));
+  const catchUps = new Set(catchUpRuns(decision, { since: inLine?.createdAt }));
   const added = decision.outcomes
     .filter((outcome) => outcome.outcome === "create")
-    .map((outcome) => ({ ...outcome, isCatchUp: catchUps.has(outcome.runName) }))
+    .map((outcome) => ({ ...outcome, ...repair, isCatchUp: catchUps.has(outcome.runName) }))
     .map((run) => runRecord(runtime, record, run, schedule, now));
   // `Supersede` creates its run in the next decision, so no requested run may take the turn now.
   const turnHolder = decision.wake.kind === "runEnd" ? decision.stopRunIds[0] : undefined;
   const turns = takeTurns(schedule, facts, { now, added, stopped, turnHolder });
   const ledger = outcomesOf(decision).flatMap((outcome) => ledgerRow(record, outcome, now));
   const hasEffect = ledger.length > 0 || stops.size > 0;
+  const [started] = turns.started;
+  const pace = nextPace(scheduleNotesOf(record).pace ?? {}, decision, {
+    ...repair,
+    started: started && { occurrenceAt: occurrenceOf(started) },
+    oldestAt: occurrenceOf(runs.find(isBlocked) ?? added[0]),
+    addsCatchUps: catchUps.size > 0,
+    hasBlockedRuns: turns.record.blockedBy !== undefined,
+    zones: runtime.zones,
+  });
+  // An unclaimed run ends with the request to stop, so no later end would wake the schedule.
+  const hasEnded = stopped.some(({ endsRun }) => endsRun);
+  const isAhead = decision.evidence.decided && true;
   return {
     decision,
     events,
+    hasStarted: started !== undefined,
     change: {
-      // An unclaimed run ends with the request to stop, so no later end would wake the schedule.
-      record: nextRecord(
-        turns,
-        decision,
-        stopped.some(({ endsRun }) => endsRun),
-      ),
+      record: withScheduleNotes(nextRecord(turns, decision, hasEnded), { pace, isAhead }),
       ledger,
       evidence: hasEffect ? { at: now, text: JSON.stringify(decision.evidence) } : undefined,
       jobs: turns.jobs,
@@ -102,9 +114,52 @@ export function decideFacts(
   };
 }
 
+/** The occurrence of a run without a turn, unless somebody has requested the run. */
+const occurrenceOf = (run: JobRecord | undefined): Instant | undefined =>
+  run && !isRequestedRun(run) ? factsOf(run).scheduledAt : undefined;
+
+/**
+ * Calls `decideSchedule` with the policy that applies now. The schedule in the decision keeps its
+ * own. `since` is that of `continuesBacklog`.
+ */
+function decideNow(
+  { zones }: Runtime,
+  facts: ScheduleFacts,
+  given: {
+    readonly now: Instant;
+    readonly active: readonly ActiveRun[];
+    readonly since?: Instant | undefined;
+  },
+): Repair & { readonly decision: Decision; readonly aheadUntil: Instant | undefined } {
+  const { record, runs, ahead, namesInUse } = facts;
+  const { now, active, since } = given;
+  const { schedule, decided, aheadUntil } = recoveredState(record, ahead, now);
+  const { spec } = schedule;
+  const { pace = {} } = scheduleNotesOf(record);
+  const repairId = activeRepairOf(facts);
+  const hasActiveRun = active.length > 0;
+  const { policy, delayedBy } = policyNow(spec, pace, { now, repairId, hasActiveRun });
+  const isOwn = policy === spec.concurrencyPolicy;
+  const state = isOwn ? schedule : { ...schedule, spec: { ...spec, concurrencyPolicy: policy } };
+  const options = { now, zones, decided, namesInUse };
+  // The reason for a skip names the run that has the turn, and none that only waits for it.
+  const withTurn = active.filter(({ id }) => !runs.some((run) => run.id === id && isBlocked(run)));
+  const named = policy === "Skip" && withTurn.length > 0 ? withTurn : active;
+  let made = decideSchedule(state, named, options);
+  if (continuesBacklog(made, since)) made = decideSchedule(state, [], options);
+  const decision = isOwn ? made : { ...made, schedule: { ...made.schedule, spec } };
+  return { decision, aheadUntil, repairId, delayedBy };
+}
+
+/** The active backfill, rerun or retry, and the one that has delayed the occurrences of `Skip`. */
+interface Repair {
+  readonly repairId: string | undefined;
+  readonly delayedBy: string | undefined;
+}
+
 /**
  * The runs that a decision takes into account. The blocked run of an occurrence is pending, but a
- * blocked requested run does not count: it fills the gaps between occurrences.
+ * blocked requested run does not count: no occurrence is dropped for it, and none stops it.
  */
 function readRuns(
   runtime: Runtime,
@@ -205,23 +260,22 @@ export function templateOf(runtime: Runtime, json: string): JobTemplate {
 function runRecord(
   runtime: Runtime,
   { uid, namespace, template }: ScheduleRecord,
-  run: Extract<Outcome, { outcome: "create" }> & { readonly isCatchUp: boolean },
+  run: Extract<Outcome, { outcome: "create" }> & Repair & { readonly isCatchUp: boolean },
   schedule: ScheduleState,
   now: Instant,
 ): JobRecord {
-  const { at, runName, standsFor } = run;
+  const { at, runName, standsFor, delayedBy } = run;
   // Only the runs of a control plane, which has no definitions, wait for a node.
   const limit = runtime.definitions === undefined ? startLimitOf(schedule.spec) : {};
   const spec: WorkSpec = { ...templateOf(runtime, template), ...limit, name: runName };
   // With its limit filled in, a stored template is never refused for unused delays.
   const backoffLimit = backoffLimitOf(spec);
   const created = createJob({ ...spec, backoffLimit }, { jobId: runName, namespace, now });
-  // `origin` comes first, because the index `jobs_blocked_runs` reads the start of this JSON.
   const facts = { origin: "schedule", scheduledAt: at, standsFor, history: historyOf(schedule) };
   const awaitsDefaults = runtime.definitions?.awaitsDefaults(spec);
   return newRecord(
     created,
-    { ...facts, isCatchUp: run.isCatchUp || undefined, awaitsDefaults },
+    { ...facts, isCatchUp: run.isCatchUp || undefined, delayedBy, awaitsDefaults },
     uid,
   );
 }
@@ -250,11 +304,4 @@ function ledgerRow(
       jobId: isRun ? outcome.runName : undefined,
     },
   ];
-}
-
-/** A row as `recoverClock` takes it. An expired run keeps its name, so it counts as created. */
-function rowOf({ outcome, jobId, firstAt, lastAt, count, countIsExact }: LedgerRecord) {
-  return outcome === "create" || jobId !== undefined
-    ? ({ outcome: "create", at: lastAt } as const)
-    : ({ outcome, firstAt, lastAt, count, countIsExact } as const);
 }

@@ -250,6 +250,7 @@ export function extraRuns(
   const spec = { ...template, backoffLimit: backoffLimitOf(template) };
   const added = extra.map(({ jobId, origin, at }) => {
     const created = createJob({ ...spec, name: jobId }, { jobId, namespace, now });
+    // `origin` comes first, because the index `jobs_blocked_runs` reads the start of this JSON.
     return newRecord(created, { origin, scheduledAt: at, trace, history, awaitsDefaults }, uid);
   });
   const turns = takeTurns(state, facts, { now, added });

@@ -29,34 +29,34 @@ export function overrunOf(
     // An attempt that has begun to wait has no start time, so its turn stands in for that.
     const turnAt = snoozedAt && (state.job.budget?.startedAt ?? state.job.createdAt);
     const assignedAt = run.worker === undefined ? undefined : updatedAt;
-    const startedAt = turnAt ?? startsOf(state).firstAt ?? assignedAt;
+    const parsed = stateOf(schedule);
+    const isAwaited = schedule.blockedBy === run.id;
+    // Under `Allow`, other runs wait only while this one works.
+    const startedAt =
+      isAwaited && (parsed.spec.concurrencyPolicy ?? "Allow") === "Allow"
+        ? (run.claimedAt ?? currentTask(state).startedAt)
+        : (turnAt ?? startsOf(state).firstAt ?? assignedAt);
     if (startedAt === undefined) return undefined;
-    const times = {
-      startedAt,
-      deadlineAt: stopTimeOf(state),
-      isAwaited: schedule.blockedBy === run.id,
-    };
-    const at = overrunAt(stateOf(schedule), { ...times, zones });
+    const at = overrunAt(parsed, { startedAt, deadlineAt: stopTimeOf(state), isAwaited, zones });
     return at === undefined ? undefined : { runId: run.id, startedAt, at };
   } catch {
     return undefined;
   }
 }
 
-/** The overrun of the run for which a schedule's other runs or occurrences wait. */
+/** The overrun of the run that has the turn in a schedule. */
 export function blockingOverrun(
   schedule: ScheduleRecord,
   runs: readonly JobRecord[],
   zones: ZoneSource | undefined,
 ): Overrun | undefined {
-  if (!schedule.waitsForRun) return undefined;
   const run = runs.find((one) => isActive(one) && (schedule.blockedBy ?? one.id) === one.id);
   return run && overrunOf(schedule, run, zones);
 }
 
 export const describeOverrun = ({ runId, startedAt }: Overrun): string =>
   `its run ${runId} has been active since ${new Date(startedAt).toISOString()}, ` +
-  "and later runs wait for it: cancel it if it hangs";
+  "and no later run starts: cancel it if it hangs";
 
 /** If a run has a deadline: when its current attempt is, or was, asked to stop. */
 function stopTimeOf({ job, tasks }: WorkState): Instant | undefined {

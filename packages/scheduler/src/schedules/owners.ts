@@ -4,6 +4,12 @@ import { quote } from "@mesh/input";
 import { typeError } from "../errors/errors.ts";
 import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/records.ts";
 import { scheduleLabel } from "../model/schedule.ts";
+import {
+  isListedIn,
+  type SyncedList,
+  scheduleNotesOf,
+  withScheduleNotes,
+} from "../model/schedule-notes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { CronJobInput, Edited, PlannedEdit, PreparedSchedule } from "./edit.ts";
 import { emitPassedOver, planEdit, prepareSchedule, warningsOf } from "./edit.ts";
@@ -57,15 +63,23 @@ export function latestByName(stored: readonly ScheduleFacts[]): ReadonlyMap<stri
   return new Map(oldestFirst.map((facts) => [facts.record.name, facts]));
 }
 
-/** A removal keeps the owner, so that `planStep` can restore the schedule. */
+/**
+ * A removal keeps the owner, so that `planStep` can restore the schedule. One that is in a list of
+ * `others` is only marked, and its decisions remove it once no live worker lists it.
+ */
 export function planRemovals(
   runtime: Runtime,
   stored: readonly ScheduleFacts[],
   listed: ReadonlySet<string>,
+  others: readonly SyncedList[] = [],
 ): readonly ScheduleChange[] {
   return stored
     .filter(({ record }) => !listed.has(record.name))
-    .map((facts) => ({ record: removalOf(runtime, facts) }));
+    .map((facts) => {
+      if (!isListedIn(others, facts.record)) return { record: removalOf(runtime, facts) };
+      const marked = withScheduleNotes(facts.record, { isUnlisted: true });
+      return { record: { ...marked, wakeAt: runtime.store.now() } };
+    });
 }
 
 /** What happens to one schedule of the list. */
@@ -96,9 +110,12 @@ export function planStep(
   const facts = isRemoved && previousOwner === undefined ? undefined : latest;
   // A list that was valid once must stay valid, also on an empty database.
   const { change, ...edit } = planEdit(runtime, schedule, facts, { allowEnded: true });
-  const edited = change?.record ?? (isRemoved || !previousOwner ? facts?.record : undefined);
+  const isUnlisted = facts !== undefined && scheduleNotesOf(facts.record).isUnlisted;
+  const isClaimed = isRemoved || isUnlisted || !previousOwner;
+  const edited = change?.record ?? (isClaimed ? facts?.record : undefined);
   if (edited === undefined) return { ...edit, schedule, outcome: "unchanged" };
-  const record = { ...edited, owner, deletedAt: undefined, wakeAt: runtime.store.now() };
+  const listed = withScheduleNotes(edited, { isUnlisted: undefined });
+  const record = { ...listed, owner, deletedAt: undefined, wakeAt: runtime.store.now() };
   const outcome =
     isRemoved && facts ? "restored" : facts && !previousOwner ? "updated" : edit.outcome;
   return { ...edit, schedule, outcome, change: { ...change, record } };

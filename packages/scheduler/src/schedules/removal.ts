@@ -1,15 +1,28 @@
 // A removed schedule starts nothing more: its runs that wait for an attempt are cancelled, and
 // those that have started continue. `cancelsRunsAt` says from when.
 
-import type { Instant } from "@mesh/input";
+import { type Instant, quote } from "@mesh/input";
 import { isStateError } from "@mesh/jobs";
 import { awaitsAttempt } from "@mesh/jobs/internal";
 import { RECHECK_MS, takeTurns } from "../jobs/blocked-runs.ts";
 import { loadUnreserved, sendEvents } from "../jobs/transitions.ts";
+import { type SchedulerEvent, scheduleEvent } from "../model/events.ts";
 import { readJob } from "../model/job-state.ts";
-import { isBlocked, isFinished } from "../model/phase.ts";
-import type { JobRecord, ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/records.ts";
-import { cancelsRunsAt, REMOVED_SCHEDULE, runKeysOf, stateOf } from "../model/schedule.ts";
+import { isActive, isBlocked, isFinished } from "../model/phase.ts";
+import type {
+  JobRecord,
+  ScheduleChange,
+  ScheduleFacts,
+  ScheduleKey,
+  ScheduleRecord,
+} from "../model/records.ts";
+import {
+  cancelsRunsAt,
+  REMOVED_SCHEDULE,
+  runKeysOf,
+  scheduleLabel,
+  stateOf,
+} from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { loadableBatches, unlockedOf } from "../stores/batches.ts";
 
@@ -25,7 +38,31 @@ export function removalOf(
 ): ScheduleRecord {
   const now = store.now();
   const wakeAt = runs.every(isFinished) ? now + keep.ledgerMs : now;
-  return { ...record, deletedAt: now, wakeAt, waitsForRun: false };
+  return { ...record, deletedAt: now, wakeAt, waitsForRun: false, notes: undefined };
+}
+
+/** The event for a removal. One by `sync` has the `owner`. */
+export function removalEvent(
+  record: ScheduleKey & Pick<ScheduleRecord, "owner">,
+  at: Instant,
+): SchedulerEvent {
+  const { owner } = record;
+  const cause = owner === undefined ? "" : `, because the list of ${quote(owner)} omits it`;
+  const message = `${scheduleLabel(record)} was removed${cause}`;
+  return scheduleEvent("schedule.removed", record, { at, message });
+}
+
+/** Lets the schedule that has taken over the runs of a removed one see that they have ended. */
+export function wakeSuccessor(
+  { store }: Runtime,
+  { namespace, name }: ScheduleRecord,
+): Promise<void> {
+  return store.editSchedule({ namespace, name }, (facts) => ({
+    answer: undefined,
+    change: facts?.record.waitsForRun
+      ? { record: { ...facts.record, wakeAt: store.now() } }
+      : undefined,
+  }));
 }
 
 /** Cancels the unstarted runs of a stored schedule, if it is removed and their time has come. */
@@ -50,13 +87,16 @@ export function isUnstartedRun(run: JobRecord): boolean {
 
 /**
  * Until its unstarted runs are cancelled, a removed schedule still gives them their turns. It is
- * deleted when its ledger expires.
+ * deleted when its ledger expires. The end of a run wakes it, for `wakeSuccessor`.
  */
 export function decideRemoved(runtime: Runtime, facts: ScheduleFacts): ScheduleChange {
-  const { record, runs } = facts;
+  const { runs, hasSuccessor } = facts;
+  // No `sync` can restore a schedule whose name is taken, so its waiting runs are cancelled now.
+  const record = hasSuccessor ? { ...facts.record, owner: undefined } : facts.record;
   const now = runtime.store.now();
   const cancelsAt = cancelsRunsAt(record, runtime);
-  const wakingAt = (wakeAt: Instant): ScheduleRecord => ({ ...record, wakeAt, waitsForRun: false });
+  const waitsForRun = runs.some(isActive);
+  const wakingAt = (wakeAt: Instant): ScheduleRecord => ({ ...record, wakeAt, waitsForRun });
   if (now < cancelsAt && runs.some(isBlocked)) {
     const turns = takeTurns(stateOf(record), facts, { now });
     const wakeAt = Math.min(turns.recheckAt, cancelsAt);

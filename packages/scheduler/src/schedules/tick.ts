@@ -1,13 +1,24 @@
+import type { Decision } from "@mesh/concurrency";
+import { explainTrouble } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
+import { RECHECK_MS } from "../jobs/blocked-runs.ts";
 import { noteDecided } from "../jobs/history-limits.ts";
 import { shareKeepDays } from "../jobs/keep-days.ts";
-import { decisionEvents, type SchedulerEvent } from "../model/events.ts";
+import { earliest } from "../model/collections.ts";
+import { decisionEvents, type SchedulerEvent, scheduleEvent } from "../model/events.ts";
 import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/records.ts";
-import { scheduleFields, scheduleLabel } from "../model/schedule.ts";
+import { scheduleLabel, utc } from "../model/schedule.ts";
+import { scheduleNotesOf, withScheduleNotes } from "../model/schedule-notes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideFacts } from "./decide.ts";
 import { blockingOverrun, describeOverrun } from "./overrun.ts";
-import { cancelUnstartedRuns, decideRemoved } from "./removal.ts";
+import {
+  cancelUnstartedRuns,
+  decideRemoved,
+  removalEvent,
+  removalOf,
+  wakeSuccessor,
+} from "./removal.ts";
 
 /** The most schedules that one transaction decides, and after how many runs it decides no more. */
 const PAGE = 200;
@@ -32,6 +43,7 @@ export function scheduleDecider(runtime: Runtime): () => Promise<Instant | undef
     await Promise.all([store.wakeAhead(), runtime.definitions?.refresh(), shareKeepDays(runtime)]);
     let events: SchedulerEvent[] = [];
     let changes: ScheduleChange[] = [];
+    let succeeded: readonly ScheduleFacts[] = [];
     const { count, nextAt } = await store.decideSchedules({ limit, keep }, (due) => {
       // A retry after a conflict discards the events of the first call.
       events = [];
@@ -42,6 +54,7 @@ export function scheduleDecider(runtime: Runtime): () => Promise<Instant | undef
         runs += change.jobs?.length ?? 0;
         changes.push(change);
       }
+      succeeded = due.slice(0, changes.length).filter(({ hasSuccessor }) => hasSuccessor);
       if (changes.length < due.length) limit = changes.length;
       else if (runs < RUNS / 2) limit = Math.min(2 * limit, PAGE);
       return changes;
@@ -53,6 +66,8 @@ export function scheduleDecider(runtime: Runtime): () => Promise<Instant | undef
       for (const { record } of changes) {
         if (record.deletedAt !== undefined) await cancelUnstartedRuns(runtime, record);
       }
+      for (const { record } of succeeded) await wakeSuccessor(runtime, record);
+      if (succeeded.length > 0) return store.now();
     }
     const isTaken = count === 0 && nextAt !== undefined && nextAt <= store.now();
     takenMs = isTaken ? Math.min(2 * takenMs || TAKEN_MS.first, TAKEN_MS.last) : 0;
@@ -70,59 +85,84 @@ function decideOne(
   const { record } = facts;
   try {
     if (record.deletedAt !== undefined) return decideRemoved(runtime, facts);
-    const decided = decideFacts(runtime, facts, now);
-    const { decision, change, events: ofRuns, aheadUntil } = decided;
-    const wasWaiting = record.waitsForRun && decision.wake.kind === "runEnd";
+    if (facts.isAbandoned) {
+      events.push(removalEvent(record, now));
+      return { record: removalOf(runtime, facts) };
+    }
+    const { decision, change, events: ofRuns, ...decided } = decideFacts(runtime, facts, now);
     events.push(...ofRuns);
     if (decided.isPostponed) return change;
-    const ofDecision = decisionEvents(record, decision);
+    const { pace, isUnlisted } = scheduleNotesOf(record);
+    const wasWaiting = pace?.isWaiting && decision.wake.kind === "runEnd" && !decided.hasStarted;
     // `run.held` was emitted when the wait began.
-    events.push(...ofDecision.filter(({ type }) => !wasWaiting || type !== "run.held"));
-    if (aheadUntil !== undefined) events.push(clockEvent(record, now, aheadUntil));
-    return { ...change, record: watchOverrun(runtime, facts, change.record, events) };
+    const isNews = ({ type }: SchedulerEvent): boolean => !wasWaiting || type !== "run.held";
+    events.push(...decisionEvents(record, decision).filter(isNews));
+    if (decided.aheadUntil) events.push(clockEvent(record, decision, decided.aheadUntil));
+    events.push(...troubleEvents(record, change.record, now));
+    const next = watchOverrun(runtime, { ...facts, record: change.record }, decision, events);
+    // A worker that dies wakes nothing.
+    const wakeAt = isUnlisted ? Math.min(next.wakeAt ?? Infinity, now + RECHECK_MS) : next.wakeAt;
+    return { ...change, record: { ...next, wakeAt } };
   } catch (error) {
     const problem = String((error as Error).message).replaceAll(/\s*\n\s*/g, "; ");
     if (record.problem !== problem) {
-      const { namespace } = record;
-      const schedule = scheduleLabel(record);
-      const message = `${schedule} cannot be evaluated: ${problem}`;
-      events.push({
-        type: "schedule.problem",
-        at: now,
-        namespace,
-        ...scheduleFields(record),
-        message,
-      });
+      const message = `${scheduleLabel(record)} cannot be evaluated: ${problem}`;
+      events.push(scheduleEvent("schedule.problem", record, { at: now, message }));
     }
     return { record: { ...record, problem, wakeAt: now + PROBLEM_MS } };
   }
 }
 
-/**
- * Reports once that the run for which others wait takes too long. Returns the decided schedule,
- * which wakes at that time. A control plane, which has no definitions, reports this itself.
- */
-function watchOverrun(
-  { definitions, store, zones }: Runtime,
-  { record: before, runs }: ScheduleFacts,
+/** The event for a schedule that has begun to fall behind, or to have its runs replaced. */
+function troubleEvents(
+  before: ScheduleRecord,
   record: ScheduleRecord,
-  events: SchedulerEvent[],
-): ScheduleRecord {
-  const overrun = definitions && blockingOverrun(record, runs, zones);
-  if (overrun === undefined) return record;
-  const at = store.now();
-  if (overrun.at > at) return { ...record, wakeAt: Math.min(record.wakeAt ?? at, overrun.at) };
-  if (before.waitsForRun && (before.wakeAt ?? at) > overrun.at) return record;
-  const subject = { namespace: record.namespace, ...scheduleFields(record), jobId: overrun.runId };
-  const message = `${scheduleLabel(record)}: ${describeOverrun(overrun)}`;
-  events.push({ type: "schedule.blocked", at, ...subject, message });
-  return record;
+  at: Instant,
+): readonly SchedulerEvent[] {
+  const { pace = {} } = scheduleNotesOf(record);
+  const kind = pace.trouble?.kind;
+  if (kind === undefined || kind === scheduleNotesOf(before).pace?.trouble?.kind) return [];
+  const message = `${scheduleLabel(record)}: ${explainTrouble(pace)}`;
+  return [scheduleEvent(`schedule.${kind}`, record, { at, message })];
 }
 
-function clockEvent(record: ScheduleRecord, at: Instant, until: Instant): SchedulerEvent {
-  const { namespace } = record;
-  const schedule = scheduleLabel(record);
-  const ahead = new Date(until).toISOString();
-  const message = `a clock that was ahead had decided ${schedule} up to ${ahead}: continuing`;
-  return { type: "schedule.clockAhead", at, namespace, ...scheduleFields(record), message };
+/**
+ * Reports once that a run takes too long, if it holds others or makes the schedule skip them.
+ * Returns the decided schedule, which wakes at that time. A control plane, which has no definitions,
+ * reports this itself.
+ */
+function watchOverrun(
+  { definitions, zones }: Runtime,
+  { record, runs }: ScheduleFacts,
+  { evidence: { now, schedule } }: Decision,
+  events: SchedulerEvent[],
+): ScheduleRecord {
+  const { concurrencyPolicy, suspended } = schedule.spec;
+  const isInTheWay = record.waitsForRun || (concurrencyPolicy === "Skip" && !suspended);
+  const overrun = definitions && isInTheWay ? blockingOverrun(record, runs, zones) : undefined;
+  if (overrun === undefined || overrun.at > now) {
+    const wakeAt = earliest([record.wakeAt, overrun?.at]);
+    return { ...withScheduleNotes(record, { overrunId: undefined }), wakeAt };
+  }
+  const { runId: jobId } = overrun;
+  if (scheduleNotesOf(record).overrunId === jobId) return record;
+  const message = `${scheduleLabel(record)}: ${describeOverrun(overrun)}`;
+  events.push(scheduleEvent("schedule.blocked", record, { at: now, jobId, message }));
+  return withScheduleNotes(record, { overrunId: jobId });
+}
+
+/** The event after a clock that was ahead, with the next occurrence that has not run early. */
+function clockEvent(
+  record: ScheduleRecord,
+  { evidence }: Decision,
+  until: Instant,
+): SchedulerEvent {
+  const { now: at, nextAt, offsetMs = 0 } = evidence;
+  const ahead = `a clock that was ahead had decided ${scheduleLabel(record)} up to ${utc(until)}`;
+  if (nextAt === undefined)
+    return scheduleEvent("schedule.clockAhead", record, { at, message: ahead });
+  const firstAt = nextAt - offsetMs;
+  const occurrences = { firstAt, lastAt: firstAt, count: 1, countIsExact: true };
+  const message = `${ahead}: its next run is that of ${utc(firstAt)}`;
+  return scheduleEvent("schedule.clockAhead", record, { at, message, occurrences });
 }

@@ -8,7 +8,7 @@ import type { Retention } from "../model/writes.ts";
 import { withTelemetry } from "../monitor/telemetry.ts";
 import { waitAtMost } from "../runtime/clock.ts";
 import type { Definitions, Runtime } from "../runtime/context.ts";
-import { timedId } from "../runtime/ids.ts";
+import { randomId, timedId } from "../runtime/ids.ts";
 import { eventListener } from "../runtime/listener.ts";
 import { mutex } from "../runtime/mutex.ts";
 import { type InternalStore, internalOf } from "../stores/store.ts";
@@ -57,6 +57,7 @@ export function runtimeOf(
     },
     newId: () => timedId(store.now()),
     failing: new Set(),
+    synced: { id: randomId(16), lists: [], savers: new Map() },
     untrimmed: { schedules: new Map(), wakers: new Set(), exclusively: mutex() },
   };
 }
@@ -72,7 +73,7 @@ export function withRecorder(runtime: Runtime): Runtime {
 }
 
 const PROBLEMS =
-  /^(job\.(failed|problem|notStopping|suspected)|schedule\.(?!clock)|work\.unknown|worker|store)/;
+  /^(job\.(failed|problem|notStopping|suspected)|schedule\.(?!clock|removed)|work\.unknown|worker|store)/;
 
 /** Without `onEvent`, problems become process warnings. */
 function warn({ type, message }: SchedulerEvent): void {

@@ -2,6 +2,7 @@ import type { GroupLimitChanges, GroupLimits } from "@mesh/concurrency";
 import type { LimitPatch } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord, JobWrite, KeptJobs } from "../model/records.ts";
+import type { SyncedList } from "../model/schedule-notes.ts";
 import type { NewEdge } from "./job-data.ts";
 
 // The part of a store that flow control needs: limits, pauses, rate counts and live workers. The
@@ -39,6 +40,8 @@ export interface WorkerRecord {
   readonly pid: number;
   readonly works: readonly string[];
   readonly declares?: Declared | undefined;
+  /** What its scheduler has synced. Only `syncedLists` reads it. */
+  readonly lists?: readonly SyncedList[] | undefined;
   readonly concurrency: number;
   readonly startedAt: Instant;
   readonly seenAt: Instant;

@@ -14,6 +14,7 @@ import type {
   ScheduleFacts,
   ScheduleRecord,
 } from "../model/records.ts";
+import type { SyncedList } from "../model/schedule-notes.ts";
 import type { JobEnds } from "./ends.ts";
 import type { Exchange } from "./exchange.ts";
 import type { FlowStore, WorkGroup } from "./flow.ts";
@@ -169,6 +170,12 @@ export interface WriteStore extends Store {
   ): Promise<{ readonly count: number; readonly nextAt?: Instant | undefined }>;
   /** The first `limit` blocked runs of each schedule, in the order of their turns. */
   blockedRuns(schedules: readonly ScheduleRecord[], limit: number): Promise<readonly JobRecord[]>;
+  /** The ledger's rows after each schedule's base, or after now if that is earlier. */
+  ledgerAhead(schedules: readonly ScheduleRecord[]): Promise<readonly LedgerRecord[]>;
+  /** The lists that the live workers have synced. */
+  syncedLists(): Promise<readonly SyncedList[]>;
+  /** Makes due the schedules that stay only for the list of a worker. */
+  wakeUnlisted(): Promise<void>;
   /** Locks one schedule and stores the result of `edit`, which gets undefined if there is none. */
   editSchedule<T>(
     key: EditTarget,

@@ -28,16 +28,24 @@ export interface Presence {
 type Listed = Pick<WorkerState, "id" | "startedAt" | "works" | "concurrency" | "leaseMs">;
 
 export function presenceOf(runtime: WorkerRuntime, worker: Listed): Presence {
-  const { store } = runtime;
+  const { store, synced } = runtime;
   const { now } = store;
   const save = async (validMs: number, prunes = true): Promise<void> => {
     await saveListing(runtime, worker, now(), validMs);
     if (prunes) await store.flow.prune();
   };
+  const leave = async (): Promise<void> => {
+    synced.savers.delete(worker.id);
+    await save(-worker.leaseMs);
+    if (synced.lists.length > 0) await store.wakeUnlisted();
+  };
   return {
-    beat: (leaseMs = worker.leaseMs, prunes = true) =>
-      save(leaseMs, prunes).then(() => now() + worker.leaseMs / 3),
-    leave: () => save(-worker.leaseMs).catch(() => undefined),
+    async beat(leaseMs = worker.leaseMs, prunes = true) {
+      synced.savers.set(worker.id, () => save(leaseMs, false));
+      await save(leaseMs, prunes);
+      return now() + worker.leaseMs / 3;
+    },
+    leave: () => leave().catch(() => undefined),
   };
 }
 
@@ -125,7 +133,7 @@ async function readOwnership(
 }
 
 async function saveListing(
-  { store, definitions }: WorkerRuntime,
+  { store, definitions, synced }: WorkerRuntime,
   { id, startedAt, works, concurrency }: Listed,
   seenAt: Instant,
   validMs: number,
@@ -135,6 +143,7 @@ async function saveListing(
     ...identity,
     works,
     declares: definitions?.declares(),
+    lists: synced.lists,
     concurrency,
     seenAt,
     expiresAt: seenAt + validMs,

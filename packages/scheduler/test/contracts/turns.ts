@@ -139,7 +139,8 @@ function catchUp(storeAt: StoreAt): void {
 
   it("waiting uses up no deadline, and a run that hangs is reported once", async () => {
     const { scheduler, apply, runAfter, events } = worldOf(storeAt);
-    await apply({ endAt: START + 10 * MINUTE, jobTemplate: { work: "waits" } });
+    const endAt = START + 10 * MINUTE;
+    await apply({ concurrencyPolicy: "Forbid", endAt, jobTemplate: { work: "waits" } });
     await runAfter(10 * MINUTE);
     const reports = () => events.filter(({ type }) => type === "schedule.blocked");
     await runAfter(29 * MINUTE);
@@ -281,7 +282,7 @@ function repairs(storeAt: StoreAt): void {
     await hasStarted("03-01T09:00");
     await waitUntil(async () => (await scheduler.job(id as string)) === undefined);
     pass(5 * MINUTE);
-    await waitUntil(() => events.some(({ type }) => /^run\.(held|skipped)/.test(type)));
+    await waitUntil(() => events.some(({ type }) => /^run\.(created|skipped)/.test(type)));
     releaseAll();
     await running;
     const [latest] = await scheduler.runs({ schedule: "s" });

@@ -9,7 +9,7 @@ import {
 } from "../../client/module-containers.ts";
 import { parseNameOrContainer } from "../../client/names.ts";
 import { containerRunText, scheduledContainerLines } from "../../describe/container-runs.ts";
-import { decisionLines } from "../../describe/cron-job.ts";
+import { decisionLines, heldLines } from "../../describe/cron-job.ts";
 import { whyText } from "../../describe/job.ts";
 import { pauseLines } from "../../describe/pause.ts";
 import { cannot } from "../../errors/command-error.ts";
@@ -70,8 +70,10 @@ export function addWhyCommand(program: Command, surroundings: Surroundings): voi
         ]);
       }
       const details = context.json ? [] : await runDetails(context, name, decisions);
+      const current = await client.cronJob(namespace, name).catch(noneIfNotFound);
       show(context, decisions, () => [
         ...pauseWarning(),
+        ...(current ? heldLines(current) : []),
         ...decisionLines(context, decisions, details),
       ]);
     });
@@ -199,7 +201,10 @@ async function runDetails(
   return Promise.all(asked).catch(() => []);
 }
 
-function undecided({ lineFor }: Context, name: string, { nextAt }: CronJobView): readonly string[] {
+function undecided({ lineFor }: Context, name: string, view: CronJobView): readonly string[] {
+  // A decision that only holds occurrences is not stored.
+  if (view.held !== undefined) return heldLines(view);
+  const { nextAt } = view;
   const next = nextAt === undefined ? "" : `; its next occurrence is ${utcText(nextAt)}`;
   const runs = lineFor(`get runs --schedule ${name}`);
   return [

@@ -195,11 +195,12 @@ export function flowStatements(dialect: SqlDialect) {
       order by started_at, id`,
 
     saveWorker: `insert into ${table("workers")} (
-        id, host, pid, works, concurrency, started_at, seen_at, expires_at, declares)
-      values ($1, $2, $3, $4, $5, $6, $7, $8, $9)
+        id, host, pid, works, concurrency, started_at, seen_at, expires_at, declares, lists)
+      values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)
       on conflict (id) do update
       set works = excluded.works,
         declares = excluded.declares,
+        lists = excluded.lists,
         concurrency = excluded.concurrency,
         seen_at = excluded.seen_at,
         expires_at = excluded.expires_at`,

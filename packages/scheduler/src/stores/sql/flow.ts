@@ -129,6 +129,7 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
         seenAt,
         expiresAt,
         declares ? JSON.stringify(declares) : null,
+        worker.lists?.length ? JSON.stringify(worker.lists) : null,
       ]);
       // A stopping worker stores an expired row. Await the notification of that, because the
       // process may exit next.

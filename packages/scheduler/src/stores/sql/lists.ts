@@ -195,6 +195,9 @@ export function listStatements({ table, rows, forEachRow, outcomeHold }: SqlDial
 // `listSchedules` and `listRuns` omit the filters that are not given. With `$1 is null or …`
 // instead, a prepared statement could not use the filter's index.
 
+const IS_TROUBLED = `s.notes is not null
+  and (s.notes like '%"trouble"%' or s.notes like '%"overrunId"%')`;
+
 function listSchedules({ table, among }: SqlDialect, filter: ScheduleFilter): Statement {
   const { namespace, name, declaredName, isRemoved } = filter;
   // Both indexes have the namespace before the name, so the lookup of one key tries each namespace.
@@ -216,7 +219,8 @@ function listSchedules({ table, among }: SqlDialect, filter: ScheduleFilter): St
         ["coalesce(s.declared_name, s.name) = ?", declaredName],
       ];
   const state = isRemoved ? "s.deleted_at is not null" : "s.deleted_at is null";
-  const conditions = where(filter.hasProblem ? `${state} and s.problem is not null` : state, [
+  const problem = filter.hasProblem ? " and s.problem is not null" : "";
+  const conditions = where(`${state}${problem}${filter.isTroubled ? ` and ${IS_TROUBLED}` : ""}`, [
     ["s.uid = ?", filter.uid],
     ["s.waits_for_run and s.wake_at <= ?", filter.waitingUntil],
     ...ofNames,

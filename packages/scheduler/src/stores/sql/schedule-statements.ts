@@ -28,7 +28,7 @@ export const LEDGER_CURSOR: Columns = [...SCHEDULE_KEY, ["after", "after_at", "b
 export const SCHEDULE_FIELDS = `s.uid, s.namespace, s.name, s.state, s.template, s.runs, s.problem,
   s.base_at as "baseAt", s.wake_at as "wakeAt", s.waits_for_run as "waitsForRun",
   s.deleted_at as "deletedAt", s.declared_name as "declaredName", s.key, s.owner,
-  s.blocked_by as "blockedBy"`;
+  s.blocked_by as "blockedBy", s.notes`;
 
 /** The select list of a `LedgerRecord`, from `ledger l`. */
 export const LEDGER_FIELDS = `l.schedule_uid as "scheduleUid", l.last_at as "lastAt", l.origin,
@@ -36,8 +36,8 @@ export const LEDGER_FIELDS = `l.schedule_uid as "scheduleUid", l.last_at as "las
   l.decided_at as "decidedAt", l.job_id as "jobId", l.final_status as "finalStatus",
   l.final_exit_code as "finalExitCode"`;
 
-/** 0 for an occurrence's run and 1 for a requested one, as in the index `jobs_blocked_runs`. */
-const RUN_RANK = `(case when history is null and run like '{"origin":"schedule"%'
+/** 1 for a backfill or a retry, and 0 for other runs, as in the index `jobs_blocked_runs`. */
+const RUN_RANK = `(case when history is null and run not like '{"origin":"backfill:%'
   then 0 else 1 end)`;
 
 export type ScheduleStatements = ReturnType<typeof scheduleStatements>;
@@ -59,11 +59,15 @@ function readStatements(dialect: SqlDialect) {
   const pauses = table("pauses");
   /**
    * Selects schedules. `isAhead` is true if a schedule has ledger rows later than its checkpoint,
-   * or later than now ($1).
+   * or later than now ($1). `hasSuccessor` is true if a new schedule has the name of a removed one.
    */
   const selectSchedules = `select ${SCHEDULE_FIELDS},
       (select max(l.last_at) from ${ledger} l where l.schedule_uid = s.uid)
-        > case when s.base_at < $1 then s.base_at else $1 end as "isAhead"
+        > case when s.base_at < $1 then s.base_at else $1 end as "isAhead",
+      case when s.deleted_at is not null then exists (
+        select 1 from ${schedules} n
+        where n.namespace = s.namespace and n.name = s.name and n.deleted_at is null
+      ) end as "hasSuccessor"
     from ${schedules} s`;
   const getSchedule = `${selectSchedules}
     where namespace = $2 and name = $3 and deleted_at is null`;
@@ -121,27 +125,36 @@ function readStatements(dialect: SqlDialect) {
         and (due_at is not null or lease_expires_at is not null or remote_state is not null)
       order by created_at, id`,
 
+    /** Lists what the workers that are alive at $1 have synced. */
+    listSyncedLists: `select distinct lists from ${table("workers")}
+      where expires_at > $1 and lists is not null`,
+
     listExistingJobKeys: `select j.namespace, j.id
       from ${rows(JOB_KEY)} i
       join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"`,
   };
 }
 
-function writeStatements({ table, rows, updateFrom, returningChanged, withRelease }: SqlDialect) {
+function writeStatements({ table, rows, updateFrom, rowLock, withRelease }: SqlDialect) {
   const schedules = table("schedules");
   return {
     /**
      * Inserts schedules, and skips duplicates, because a unique violation would abort the
      * transaction, which may be the caller's. SQLite needs `where true` to parse `on conflict`.
+     * A schedule takes over the listed runs of the last one that had its name.
      */
     insertSchedule: `insert into ${schedules} (uid, namespace, name, state, template, base_at,
         wake_at, waits_for_run, runs, problem, deleted_at, declared_name, key, owner)
       select i."uid", i."namespace", i."name", i."state", i."template", i."baseAt",
-        i."wakeAt", i."waitsForRun", i."runs", i."problem", i."deletedAt",
-        i."declaredName", i."key", i."owner"
+        i."wakeAt", i."waitsForRun",
+        coalesce((
+          select p.runs from ${schedules} p
+          where p.namespace = i."namespace" and p.name = i."name" and p.deleted_at is not null
+          order by p.deleted_at desc limit 1), i."runs"),
+        i."problem", i."deletedAt", i."declaredName", i."key", i."owner"
       from ${rows(SCHEDULE)} i where true
       on conflict do nothing
-      ${returningChanged("uid")}`,
+      returning runs`,
 
     updateEditedSchedules: `update ${schedules} as s
       set state = i."state",
@@ -151,6 +164,7 @@ function writeStatements({ table, rows, updateFrom, returningChanged, withReleas
         runs = i."runs",
         blocked_by = i."blockedBy",
         problem = i."problem",
+        notes = i."notes",
         template = i."template",
         deleted_at = i."deletedAt",
         declared_name = i."declaredName",
@@ -167,9 +181,20 @@ function writeStatements({ table, rows, updateFrom, returningChanged, withReleas
         waits_for_run = i."waitsForRun",
         runs = i."runs",
         blocked_by = i."blockedBy",
-        problem = i."problem"
+        problem = i."problem",
+        notes = i."notes",
+        deleted_at = i."deletedAt",
+        owner = i."owner"
       ${updateFrom([...SCHEDULE_KEY, ...SCHEDULE_DECIDED])}${withRelease}
       where s.uid = i."uid"`,
+
+    /** Makes due at $1 the schedules that stay only for the list of a worker. */
+    wakeUnlisted: `update ${schedules} set wake_at = $1
+      where uid in (
+        select uid from ${schedules}
+        where notes is not null and notes like '%"isUnlisted"%' and deleted_at is null
+        ${rowLock("for no key update skip locked")})
+      returning uid`,
 
     deleteSchedules: `delete from ${schedules}
       where uid in (select i."uid" from ${rows(SCHEDULE_KEY)} i)`,

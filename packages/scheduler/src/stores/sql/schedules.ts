@@ -14,6 +14,7 @@ import type {
 } from "../../model/records.ts";
 import { BLOCKED_RUNS, byKeyText, KEPT_RUNS, keyText } from "../../model/records.ts";
 import { runKeysOf, withNames } from "../../model/schedule.ts";
+import { isListedIn, type SyncedList, scheduleNotesOf } from "../../model/schedule-notes.ts";
 import { type Columns, type Exec, ignoreEnded, type Row, type Statement } from "../database.ts";
 import { notificationsOf, type Topic } from "../notifications.ts";
 import type { InternalStore } from "../store.ts";
@@ -71,6 +72,11 @@ export function scheduleMethods(database: SqlDatabase, driver: JobDriver) {
       return { count, nextAt: firstInstant(await exec(sql.getNextWake, [])) };
     },
     blockedRuns: (schedules, limit) => loadBlockedRuns(exec, sql, schedules, limit),
+    ledgerAhead: (schedules) => loadLedgerAhead(exec, sql, schedules, now()),
+    syncedLists: () => loadSyncedLists(exec, sql, now()),
+    async wakeUnlisted() {
+      if ((await exec(sql.wakeUnlisted, [now()])).length > 0) await database.notify("schedules");
+    },
     async editSchedule(key, edit, transaction) {
       if (transaction === undefined) {
         return transact((send) =>
@@ -179,16 +185,16 @@ async function editLocked<T>(
     const facts = await loadSchedule(database, exec, sql, options);
     const { answer: result, change } = options.edit(facts);
     if (change === undefined) return result;
+    let { record } = change;
     if (facts === undefined) {
-      const inserted = await exec(sql.insertSchedule, [
-        { columns: SCHEDULE, items: [change.record] },
-      ]);
-      if (inserted.length === 0) continue;
+      const [inserted] = await exec(sql.insertSchedule, [{ columns: SCHEDULE, items: [record] }]);
+      if (inserted === undefined) continue;
+      record = { ...record, runs: inserted.runs as string };
     }
     // Notify other processes, which may be sleeping past the schedule's new wake time.
     const notifications = change.record.wakeAt === undefined ? [] : (["schedules"] as const);
     const writing = writeChanges(database, exec, sql, {
-      changes: [change],
+      changes: [{ ...change, record }],
       update: sql.updateEditedSchedules,
       cleanup: [],
       notifications,
@@ -232,11 +238,13 @@ async function withLockedRuns(
   exec: Exec,
   sql: ScheduleStatements,
   changes: readonly ScheduleChange[],
-): Promise<ReadonlySet<string | undefined>> {
+): Promise<ReadonlySet<string>> {
   const runs = changes.flatMap(({ writes = [] }) => writes.map(({ before }) => before));
   if (runs.length === 0) return new Set();
   const locked = byKeyText(await select<JobKey>(exec, sql.ofJobs.data.locked, [keyRows(runs)]));
-  return new Set(runs.filter((job) => locked.has(keyText(job))).map((job) => job.scheduleUid));
+  const isLocked = ({ writes = [] }: ScheduleChange): boolean =>
+    writes.some(({ before }) => locked.has(keyText(before)));
+  return new Set(changes.filter(isLocked).map(({ record }) => record.uid));
 }
 
 /** The keys of the new runs whose id an existing Job already has. */
@@ -249,7 +257,7 @@ async function conflictingKeys(
   return runs.length === 0 ? [] : select<JobKey>(exec, sql.listExistingJobKeys, [keyRows(runs)]);
 }
 
-/** Loads the runs and ledger rows that decisions need, in at most three statements. */
+/** Loads the runs and ledger rows that decisions need, in at most four statements. */
 async function loadFacts(
   database: SqlDatabase,
   exec: Exec,
@@ -264,12 +272,11 @@ async function loadFacts(
   const blocked = await loadBlockedRuns(exec, sql, schedules, BLOCKED_RUNS);
   const blockedOf = Map.groupBy(blocked, ({ scheduleUid = "" }) => scheduleUid);
   const now = database.now();
-  const items = schedules
-    .filter((_, i) => rows[i]?.isAhead)
-    .map(({ uid, baseAt }) => ({ uid, after: Math.min(baseAt, now) }));
-  const ahead =
-    items.length === 0 ? [] : await exec(sql.listLedgerAfter, [{ columns: LEDGER_CURSOR, items }]);
-  const decided = ahead.map((row) => recordOf<LedgerRecord>(LEDGER, row));
+  const early = schedules.filter((_, i) => rows[i]?.isAhead);
+  const decided = await loadLedgerAhead(exec, sql, early, now);
+  const isUnlisted = (record: ScheduleRecord): boolean =>
+    scheduleNotesOf(record).isUnlisted === true;
+  const lists = schedules.some(isUnlisted) ? await loadSyncedLists(exec, sql, now) : [];
   return schedules.map((record, i) => {
     const { uid } = record;
     const own = (runs[i] ?? []).map((key) => loaded.get(keyText(key)) as Row);
@@ -278,8 +285,31 @@ async function loadFacts(
       runs: [...own.filter(({ id }) => id !== null).map(jobOf), ...(blockedOf.get(uid) ?? [])],
       withChildren: own.filter((row) => row.has_children).map((row) => row.run_id as string),
       ahead: decided.filter(({ scheduleUid }) => scheduleUid === uid),
+      ...(rows[i]?.hasSuccessor ? { hasSuccessor: true } : {}),
+      ...(isUnlisted(record) && !isListedIn(lists, record) && { isAbandoned: true }),
     };
   });
+}
+
+/** The ledger's rows after each schedule's base, or after now. An empty list costs no statement. */
+async function loadLedgerAhead(
+  exec: Exec,
+  sql: ScheduleStatements,
+  schedules: readonly ScheduleRecord[],
+  now: Instant,
+): Promise<readonly LedgerRecord[]> {
+  if (schedules.length === 0) return [];
+  const items = schedules.map(({ uid, baseAt }) => ({ uid, after: Math.min(baseAt, now) }));
+  const rows = await exec(sql.listLedgerAfter, [{ columns: LEDGER_CURSOR, items }]);
+  return rows.map((row) => recordOf<LedgerRecord>(LEDGER, row));
+}
+
+async function loadSyncedLists(
+  exec: Exec,
+  sql: ScheduleStatements,
+  now: Instant,
+): Promise<readonly SyncedList[]> {
+  return (await exec(sql.listSyncedLists, [now])).flatMap(({ lists }) => JSON.parse(`${lists}`));
 }
 
 /** The first `limit` blocked runs of each schedule. Schedules without any cost no statement. */

@@ -95,7 +95,7 @@ create index jobs_failure_groups on mesh.jobs
   where status = 'failed';
 -- The runs of a schedule that wait for their turn, in their order.
 create index jobs_blocked_runs on mesh.jobs (schedule_uid,
-    (case when history is null and run like '{"origin":"schedule"%' then 0 else 1 end),
+    (case when history is null and run not like '{"origin":"backfill:%' then 0 else 1 end),
     created_at, seq)
   where schedule_uid is not null and due_at is null and worker is null and status = 'pending';
 create index jobs_of_runs on mesh.jobs (run_id, namespace)
@@ -228,6 +228,7 @@ create table mesh.workers (
   seen_at bigint not null,
   expires_at bigint not null,
   declares text,
+  lists text,
   primary key (id)
 );
 
@@ -249,11 +250,15 @@ create table mesh.schedules (
   key text,
   owner text,
   blocked_by text,
+  notes text,
   primary key (uid)
 ) with (fillfactor = 80);
 create unique index schedules_name on mesh.schedules (namespace, name) where deleted_at is null;
 create index schedules_wake on mesh.schedules (wake_at, base_at) where wake_at is not null;
 create index schedules_troubled on mesh.schedules (uid) where problem is not null;
+create index schedules_noted on mesh.schedules (uid) where notes is not null;
+create index schedules_removed on mesh.schedules (namespace, name, deleted_at)
+  where deleted_at is not null;
 create index schedules_declared on mesh.schedules (coalesce(declared_name, name), namespace, name)
   where deleted_at is null;
 create index schedules_decided on mesh.schedules (base_at);

@@ -1,5 +1,6 @@
 import { dropTriggers, PREVIEW_TRIGGERS } from "./014-keys.ts";
 import { refuseOlderClaims } from "./020-fence.ts";
+import { scheduleNotes } from "./027-schedule-notes.ts";
 import type { PostgresMigration } from "./upgrade.ts";
 
 const OLDER_MARKERS: readonly string[] = [
@@ -20,7 +21,7 @@ const UNUSED_FUNCTIONS: readonly string[] = ["notice_deletion", "restore_place",
 /**
  * Stops the running processes of 0.6.0 as migration 20 does for older ones, and drops the columns,
  * triggers and markers that only earlier releases used. The calls that releases up to 0.5.0 stored
- * in `requests` become Jobs and messages, and that table goes too. It scans no Jobs.
+ * in `requests` become Jobs and messages, and that table goes too.
  */
 export const unusedObjects = (schema: string): PostgresMigration => ({
   marker: "has_step_27",
@@ -59,6 +60,7 @@ export const unusedObjects = (schema: string): PostgresMigration => ({
         drop column first_leased`,
       `alter table ${schema}.workers drop column skips_reserved, drop column has_own_routines`,
     ]),
+    ...scheduleNotes(schema),
     `drop type if exists ${OLDER_MARKERS.map((name) => `${schema}.${name}`).join(", ")}`,
     `create type ${schema}.has_step_27 as ()`,
   ],

@@ -17,15 +17,16 @@ export const SCHEDULE_DECIDED: Columns = [
   ["runs", "runs", "text"],
   ["blockedBy", "blocked_by", "text"],
   ["problem", "problem", "text"],
+  ["notes", "notes", "text"],
+  ["deletedAt", "deleted_at", "bigint"],
+  ["owner", "owner", "text"],
 ];
 /** The columns of a schedule that an edit updates. */
 export const SCHEDULE_EDITED: Columns = [
   ...SCHEDULE_DECIDED,
   ["template", "template", "text"],
-  ["deletedAt", "deleted_at", "bigint"],
   ["declaredName", "declared_name", "text"],
   ["key", "key", "text"],
-  ["owner", "owner", "text"],
 ];
 export const SCHEDULE: Columns = [
   ...SCHEDULE_KEY,

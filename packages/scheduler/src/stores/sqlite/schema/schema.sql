@@ -83,7 +83,7 @@ create index mesh_jobs_failure_groups on mesh_jobs
   (coalesce(schedule_uid, '~' || namespace || ' ' || work), created_at, id) where status = 'failed';
 -- The runs of a schedule that wait for their turn, in their order.
 create index mesh_jobs_blocked_runs on mesh_jobs (schedule_uid,
-    (case when history is null and run like '{"origin":"schedule"%' then 0 else 1 end), created_at)
+    (case when history is null and run not like '{"origin":"backfill:%' then 0 else 1 end), created_at)
   where schedule_uid is not null and due_at is null and worker is null and status = 'pending';
 create index mesh_jobs_of_runs on mesh_jobs (run_id, namespace)
   where run_id is not null and (status = 'pending' or lease_expires_at is not null);
@@ -195,7 +195,8 @@ create table mesh_workers (
   started_at int not null,
   seen_at int not null,
   expires_at int not null,
-  declares text
+  declares text,
+  lists text
 );
 
 -- Schedules
@@ -215,12 +216,16 @@ create table mesh_schedules (
   declared_name text,
   key text,
   owner text,
-  blocked_by text
+  blocked_by text,
+  notes text
 ) without rowid;
 create unique index mesh_schedules_name on mesh_schedules (namespace, name)
   where deleted_at is null;
 create index mesh_schedules_wake on mesh_schedules (wake_at, base_at) where wake_at is not null;
 create index mesh_schedules_troubled on mesh_schedules (uid) where problem is not null;
+create index mesh_schedules_noted on mesh_schedules (uid) where notes is not null;
+create index mesh_schedules_removed on mesh_schedules (namespace, name, deleted_at)
+  where deleted_at is not null;
 create index mesh_schedules_declared on mesh_schedules
   (coalesce(declared_name, name), namespace, name) where deleted_at is null;
 create index mesh_schedules_decided on mesh_schedules (base_at);

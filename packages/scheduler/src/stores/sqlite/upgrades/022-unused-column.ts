@@ -1,4 +1,5 @@
 import { WAKE_TRIGGERS } from "./015-upkeep.ts";
+import { SCHEDULE_NOTES } from "./022-schedule-notes.ts";
 import type { Migration } from "./upgrade.ts";
 
 const COLUMNS = "work, limits, defaults, queue, is_queue_only, override, patch";
@@ -25,6 +26,7 @@ export const unusedColumn: Migration = {
     ...["new_limits", "new_queue", "first_queue"].map(
       (name) => `create trigger mesh_wake_on_${name} ${WAKE_TRIGGERS[name]}`,
     ),
+    ...SCHEDULE_NOTES,
     // The new marker shows that this migration was applied when `mesh_steps` is empty.
     "drop index if exists mesh_has_lock_out",
     // It exists if a tool has run `migrationSql()` on the older tables, and ignored the errors.

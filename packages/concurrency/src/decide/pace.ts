@@ -1,0 +1,188 @@
+// Whether a schedule keeps up. One decision cannot tell: a schedule that is hours behind is healthy
+// if it catches up after an outage. So each decision updates a small record, the schedule's pace.
+
+import { timetable, type ZoneSource } from "@mesh/cron";
+import type { Instant } from "@mesh/input";
+import type { Decision } from "../model/decision.ts";
+import type { ConcurrencyPolicy, ScheduleSpec } from "../model/spec.ts";
+import { MINUTE } from "../model/window.ts";
+import { MAX_TOLERANCE_MS, TOLERATED_OCCURRENCES } from "./overrun.ts";
+
+/** What a schedule remembers between decisions. It is empty while every run starts on time. */
+export interface Pace {
+  /** The last decision left an occurrence or a run waiting for a run. */
+  readonly isWaiting?: true | undefined;
+  readonly lag?: Lag | undefined;
+  /** How many runs in a row the policy has stopped for a newer occurrence. */
+  readonly replaced?: number | undefined;
+  readonly delay?: Delay | undefined;
+  readonly trouble?: Trouble | undefined;
+}
+
+/** How late the runs have started, since the schedule last gained ground. */
+interface Lag {
+  readonly leastMs: number;
+  readonly mostMs: number;
+  readonly lastMs: number;
+  /** How often `mostMs` has grown. */
+  readonly setbacks: number;
+}
+
+/** Under `Skip`: a backfill, rerun or retry has held occurrences, and their runs are not done. */
+interface Delay {
+  readonly by: string;
+  /** After this instant, the present run would have cost an occurrence without the delay too. */
+  readonly until?: Instant | undefined;
+}
+
+/** Why a schedule needs attention: its lag keeps growing, or its runs are replaced. */
+interface Trouble {
+  readonly kind: "behind" | "replaced";
+  readonly since: Instant;
+}
+
+/** What came of a decision, once `decideTurns` has been applied to its runs. */
+export interface PaceFacts {
+  /** The run that gets the turn. A trigger, backfill, rerun or retry has no `occurrenceAt`. */
+  readonly started?: { readonly occurrenceAt?: Instant | undefined } | undefined;
+  /** The occurrence of the oldest run that had no turn before the decision, or that it created. */
+  readonly oldestAt?: Instant | undefined;
+  /** Whether the decision has created catch-up runs. */
+  readonly addsCatchUps: boolean;
+  readonly hasBlockedRuns: boolean;
+  /** The active backfill, rerun or retry. */
+  readonly repairId?: string | undefined;
+  /** The result of `policyNow`. */
+  readonly delayedBy?: string | undefined;
+  readonly zones?: ZoneSource | undefined;
+}
+
+/** So many setbacks, or replaced runs in a row, are a trend. */
+const TREND = 3;
+
+/** The pace after a decision. */
+export function nextPace(before: Pace, decision: Decision, facts: PaceFacts): Pace {
+  const { now } = decision.evidence;
+  const isWaiting = decision.wake.kind === "runEnd" || facts.hasBlockedRuns;
+  const { lag, isBehind } = nextLag(before, decision, facts, isWaiting);
+  const replaced = facts.repairId === undefined ? countReplaced(before, decision) : 0;
+  const kind = replaced >= TREND ? "replaced" : isBehind ? "behind" : undefined;
+  const trouble: Trouble | undefined =
+    kind && (kind === before.trouble?.kind ? before.trouble : { kind, since: now });
+  const delay = nextDelay(before, decision, facts);
+  return {
+    ...(isWaiting && { isWaiting }),
+    ...(lag && { lag }),
+    ...(replaced > 0 && { replaced }),
+    ...(delay && { delay }),
+    ...(trouble && { trouble }),
+  };
+}
+
+/**
+ * Why a schedule needs attention now. `isBusy` says that it has an unfinished run, or is about to
+ * be decided. Otherwise its last run has ended by itself, and nothing was waiting for that.
+ */
+export const troubleOf = (pace: Pace, { isBusy }: { readonly isBusy: boolean }): Pace["trouble"] =>
+  isBusy ? pace.trouble : undefined;
+
+/** Whether the schedule works through a backlog, and the last run has started less late than any. */
+export const isCatchingUp = ({ lag }: Pace): boolean =>
+  lag !== undefined && lag.setbacks === 0 && lag.lastMs >= MINUTE;
+
+/**
+ * The policy for the next decision, and under `Skip` the run that has delayed its occurrences.
+ *
+ * A backfill, rerun or retry costs no occurrence. While one is active, `Supersede` becomes `Queue`,
+ * so that it is not cancelled. `Skip` becomes `Forbid`, and stays so until the held occurrences have
+ * run, unless one of those runs takes longer than the time to the following occurrence.
+ */
+export function policyNow(
+  { concurrencyPolicy: policy }: ScheduleSpec,
+  { delay, isWaiting }: Pace,
+  facts: {
+    readonly now: Instant;
+    readonly repairId?: string | undefined;
+    readonly hasActiveRun: boolean;
+  },
+): { readonly policy: ConcurrencyPolicy | undefined; readonly delayedBy?: string } {
+  const { now, repairId, hasActiveRun } = facts;
+  if (policy === "Supersede" && repairId !== undefined) return { policy: "Queue" };
+  if (policy !== "Skip") return { policy };
+  const until = delay?.until;
+  const lasts = until === undefined ? isWaiting : now <= until && (isWaiting || hasActiveRun);
+  const delayedBy = repairId ?? (lasts ? delay?.by : undefined);
+  return delayedBy === undefined ? { policy } : { policy: "Forbid", delayedBy };
+}
+
+function nextDelay(
+  before: Pace,
+  { schedule, evidence: { now } }: Decision,
+  { delayedBy: by, repairId, started, zones }: PaceFacts,
+): Delay | undefined {
+  if (by === undefined) return undefined;
+  if (repairId !== undefined) return { by };
+  if (started === undefined) return before.delay;
+  const { occurrenceAt = now } = started;
+  const nextAt = timetable(schedule.spec, { zones }).first(occurrenceAt) ?? occurrenceAt;
+  return { by, until: now + nextAt - occurrenceAt };
+}
+
+/** A run that starts although none was stopped for it shows that the previous one has finished. */
+function countReplaced({ replaced = 0, isWaiting }: Pace, decision: Decision): number {
+  const { stopRunIds, outcomes, evidence } = decision;
+  if (stopRunIds.length > 0) return replaced + 1;
+  const followsStop = isWaiting && evidence.schedule.spec.concurrencyPolicy === "Supersede";
+  return outcomes.some(({ outcome }) => outcome === "create") && !followsStop ? 0 : replaced;
+}
+
+const ON_TIME: Lag = { leastMs: 0, mostMs: 0, lastMs: 0, setbacks: 0 };
+
+/**
+ * A schedule is behind once its lag has reached three new highs, and has grown by five occurrences
+ * or an hour. It has recovered when the lag has shrunk by as much, or a run did not have to wait.
+ */
+function nextLag(
+  { lag: before, isWaiting: wasWaiting, trouble }: Pace,
+  decision: Decision,
+  facts: PaceFacts,
+  isWaiting: boolean,
+): { readonly lag?: Lag | undefined; readonly isBehind: boolean } {
+  const { now, offsetMs = 0, schedule, active } = decision.evidence;
+  const wasBehind = trouble?.kind === "behind";
+  const at = measuredOccurrence(schedule.spec, facts);
+  if (at === undefined) {
+    const isOver = !isWaiting && (active.length === 0 || isAllow(schedule.spec));
+    return isOver ? { isBehind: false } : { lag: before, isBehind: wasBehind };
+  }
+  const lastMs = Math.max(0, now - offsetMs - at);
+  const fresh = { leastMs: lastMs, mostMs: lastMs, lastMs, setbacks: 0 };
+  const restart = isWaiting ? { lag: fresh, isBehind: false } : { isBehind: false };
+  const { leastMs, mostMs, setbacks: earlier } = before ?? ON_TIME;
+  if (!wasWaiting || lastMs < leastMs) return restart;
+  const toleranceMs = toleranceAt(schedule.spec, at, facts.zones);
+  if (wasBehind && lastMs <= mostMs - toleranceMs) return restart;
+  const setbacks = earlier + (lastMs > mostMs ? 1 : 0);
+  return {
+    lag: { leastMs, mostMs: Math.max(mostMs, lastMs), lastMs, setbacks },
+    isBehind: wasBehind || (setbacks >= TREND && lastMs - leastMs >= toleranceMs),
+  };
+}
+
+const isAllow = ({ concurrencyPolicy = "Allow" }: ScheduleSpec): boolean =>
+  concurrencyPolicy === "Allow";
+
+/**
+ * The occurrence whose age is the schedule's lag. Under `Allow`, a backlog ends by itself however
+ * slow its runs are, so it is measured only when more runs join it.
+ */
+function measuredOccurrence(spec: ScheduleSpec, facts: PaceFacts): Instant | undefined {
+  if (!isAllow(spec)) return facts.started?.occurrenceAt;
+  return facts.addsCatchUps ? facts.oldestAt : undefined;
+}
+
+function toleranceAt(spec: ScheduleSpec, at: Instant, zones: ZoneSource | undefined): number {
+  const latestAt = at + MAX_TOLERANCE_MS;
+  const later = timetable(spec, { zones }).between(at, latestAt, TOLERATED_OCCURRENCES);
+  return (later[TOLERATED_OCCURRENCES - 1] ?? latestAt) - at;
+}
