@@ -89,6 +89,15 @@ describe("simulated runs (D3)", () => {
   });
 });
 
+it("under Allow alone, an idle run holds no other (D3)", () => {
+  const runs = {
+    active: [{ id: "idle", isCatchUp: true, isIdle: true }],
+    waiting: ["a", "b"].map((id) => ({ id, isCatchUp: true })),
+  };
+  deepStrictEqual(decideTurns("Allow", runs), { startIds: ["a"], waitsFor: "a" });
+  deepStrictEqual(decideTurns("Forbid", runs), { startIds: [], waitsFor: "idle" });
+});
+
 const kinds = fc.constantFrom({}, { isCatchUp: true }, { isRequested: true });
 /** A list adds runs, and a number ends that active run. */
 const histories = fc.array(fc.oneof(fc.array(kinds, { maxLength: 4 }), fc.nat(3)), {
@@ -96,7 +105,7 @@ const histories = fc.array(fc.oneof(fc.array(kinds, { maxLength: 4 }), fc.nat(3)
 });
 
 it.each([...POLICIES, undefined])(
-  "under %s one run has the turn while any needs it, and occurrences get it first (D3, D10)",
+  "under %s one run has the turn while any needs it, and backfills get it last (D3, D10)",
   async (policy) => {
     const needsTurn = (run: TurnRun) => (policy ?? "Allow") !== "Allow" || run.isCatchUp === true;
     const law = fc.property(histories, (history) => {

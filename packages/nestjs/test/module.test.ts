@@ -287,13 +287,15 @@ it("creates a request-scoped provider for each attempt", async () => {
 
 it("removes schedules that left the code, unless the process only enqueues", async () => {
   const store = memoryStore(Date.now);
-  const { scheduler } = await boot([Reports], [mesh({ store })]);
+  const { app, scheduler } = await boot([Reports], [mesh({ store })]);
   await boot([Mail], [mesh({ store, enqueueOnly: true })]);
   expect(await scheduler.workers()).toHaveLength(1);
   await scheduler.trigger("yearly", { key: "b" });
   await poll().toEqual(["B"]);
-  await boot([], [mesh({ store })]);
-  expect(await scheduler.schedules()).toEqual([]);
+  const next = await boot([], [mesh({ store })]);
+  expect(await scheduler.schedules()).toHaveLength(2);
+  await app.close();
+  await expect.poll(() => next.scheduler.schedules()).toEqual([]);
 });
 
 it("ends handlers before any provider is destroyed, even one of the root module", async () => {

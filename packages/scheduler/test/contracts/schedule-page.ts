@@ -210,7 +210,7 @@ function backlogs(make: MakeStore): void {
     expect((await world.page()).requested).toEqual({ count: 3, countIsExact: true });
   });
 
-  it("occurrences that wait under Queue are counted, and need attention from five", async () => {
+  it("occurrences that wait under Queue are counted, and need attention behind a long run", async () => {
     const world = await scheduleOn(make, { concurrencyPolicy: "Queue" }, "waits");
     await world.live(5);
     expect(await world.page()).toMatchObject({
@@ -223,19 +223,15 @@ function backlogs(make: MakeStore): void {
     // The next run has only just begun, so no run takes too long.
     await world.scheduler.send(runAt(1), "go", true);
     await world.runAfter(0);
-    expect(await world.get("attention")).toMatchObject([
-      { condition: "behind", count: 23, firstAt: minute(3), jobId: runAt(2) },
-    ]);
+    expect(await world.get("attention")).toEqual([]);
+    expect((await world.page()).behind).toMatchObject({ count: 23, firstAt: minute(3) });
   });
 
-  it.each([
-    ["Forbid", 11],
-    ["Allow", 9],
-  ] as const)("runs that wait for their turn under %s count too", async (policy, count) => {
-    const world = await scheduleOn(make, { concurrencyPolicy: policy }, "waits");
+  it("runs that wait for their turn count too", async () => {
+    const world = await scheduleOn(make, { concurrencyPolicy: "Forbid" }, "waits");
     await world.runAfter(10);
     await world.live(2);
-    expect((await world.page()).behind).toMatchObject({ firstAt: minute(2), count });
+    expect((await world.page()).behind).toMatchObject({ firstAt: minute(2), count: 11 });
   });
 }
 

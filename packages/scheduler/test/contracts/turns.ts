@@ -131,6 +131,7 @@ function catchUp(storeAt: StoreAt): void {
     expect(await whyJob("s-202703010915")).toMatchObject({ blockedBy: ["s-202703010905"] });
     const why = await scheduler.why("s", { at: "2027-03-01T09:10Z" });
     expect(why).toContain("it waits for its turn after s-202703010905");
+    expect(await scheduler.why("s")).toMatch(/^2 occurrences .* are held behind s-202703010905/);
     releaseAll();
     await running;
     expect(started.map((time) => time.slice(-2))).toEqual(["05", "20", "10", "15"]);

@@ -259,13 +259,13 @@ export function virtualClockContract(name: string, make: MakeStore): void {
       expect(await batches(HOUR / 3)).toEqual(order.map((id) => [id]));
     });
 
-    it("explains why a run waits, skips a cancelled one, and queues a rerun", async () => {
+    it("explains why a run waits, skips a cancelled one, and lets a rerun go first", async () => {
       const { service, batches, ids } = await backfilled({});
       const why = await service.why("hourly", { at: "2026-10-13T00:00Z" });
       expect(why).toContain(`it waits for its turn after ${ids[0]}`);
       await service.cancel(ids[1] as string);
       const again = await service.rerun(ids[0] as string);
-      expect(await batches()).toEqual([[ids[0]], [ids[2]], [again]]);
+      expect(await batches()).toEqual([[ids[0]], [again], [ids[2]]]);
     });
 
     it("wakes the workers for each run that it releases", async () => {

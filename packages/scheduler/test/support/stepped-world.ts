@@ -50,7 +50,7 @@ export function steppedWorld(storeAt: StoreAt, secondsOf: (runId: string) => num
     eventsOf: (pattern: RegExp) => events.filter(({ type }) => pattern.test(type)),
     apply: (fields?: Partial<CronJobInput>) => scheduler.apply(specOf(fields)),
     /** Moves the clock while no scheduler runs. */
-    pass: (ms: number) => void (now += ms),
+    pass: (ms: number) => (now += ms),
     /** Calls `runDue` now, and then whenever something is due. */
     async run(ms = 0) {
       const end = now + ms;

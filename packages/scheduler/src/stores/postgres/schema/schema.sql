@@ -257,7 +257,7 @@ create unique index schedules_name on mesh.schedules (namespace, name) where del
 create index schedules_wake on mesh.schedules (wake_at, base_at) where wake_at is not null;
 create index schedules_troubled on mesh.schedules (uid) where problem is not null;
 create index schedules_noted on mesh.schedules (uid) where notes is not null;
-create index schedules_removed on mesh.schedules (namespace, name, deleted_at)
+create index schedules_predecessors on mesh.schedules (namespace, name, deleted_at)
   where deleted_at is not null;
 create index schedules_declared on mesh.schedules (coalesce(declared_name, name), namespace, name)
   where deleted_at is null;

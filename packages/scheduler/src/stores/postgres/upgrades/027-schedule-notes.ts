@@ -6,7 +6,7 @@ export const scheduleNotes = (schema: string): readonly string[] => [
   `alter table ${schema}.schedules add column notes text`,
   `alter table ${schema}.workers add column lists text`,
   `create index schedules_noted on ${schema}.schedules (uid) where notes is not null`,
-  `create index schedules_removed on ${schema}.schedules (namespace, name, deleted_at)
+  `create index schedules_predecessors on ${schema}.schedules (namespace, name, deleted_at)
     where deleted_at is not null`,
   `drop index ${schema}.jobs_blocked_runs`,
   `create index jobs_blocked_runs on ${schema}.jobs (schedule_uid,

@@ -25,7 +25,16 @@ const UNUSED_FUNCTIONS: readonly string[] = ["notice_deletion", "restore_place",
  */
 export const unusedObjects = (schema: string): PostgresMigration => ({
   marker: "has_step_27",
-  locks: ["handlers", "jobs", "work_pauses", "job_counts", "turns", "workers", "requests"],
+  locks: [
+    "schedules",
+    "handlers",
+    "jobs",
+    "work_pauses",
+    "job_counts",
+    "turns",
+    "workers",
+    "requests",
+  ],
   statements: [
     refuseOlderClaims(schema, "1[2-7]"),
     `drop trigger refuse_older_release on ${schema}.schedules`,

@@ -224,7 +224,7 @@ create unique index mesh_schedules_name on mesh_schedules (namespace, name)
 create index mesh_schedules_wake on mesh_schedules (wake_at, base_at) where wake_at is not null;
 create index mesh_schedules_troubled on mesh_schedules (uid) where problem is not null;
 create index mesh_schedules_noted on mesh_schedules (uid) where notes is not null;
-create index mesh_schedules_removed on mesh_schedules (namespace, name, deleted_at)
+create index mesh_schedules_predecessors on mesh_schedules (namespace, name, deleted_at)
   where deleted_at is not null;
 create index mesh_schedules_declared on mesh_schedules
   (coalesce(declared_name, name), namespace, name) where deleted_at is null;

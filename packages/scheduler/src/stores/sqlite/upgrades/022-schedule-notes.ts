@@ -7,8 +7,8 @@ export const SCHEDULE_NOTES: readonly string[] = [
   "alter table mesh_workers add column lists text",
   "create index mesh_schedules_noted on mesh_schedules (uid) where notes is not null",
   // It exists if a tool has run `migrationSql()` on the older tables, and ignored the errors.
-  "drop index if exists mesh_schedules_removed",
-  `create index mesh_schedules_removed on mesh_schedules (namespace, name, deleted_at)
+  "drop index if exists mesh_schedules_predecessors",
+  `create index mesh_schedules_predecessors on mesh_schedules (namespace, name, deleted_at)
     where deleted_at is not null`,
   "drop index mesh_jobs_blocked_runs",
   `create index mesh_jobs_blocked_runs on mesh_jobs (schedule_uid,
