@@ -54,7 +54,7 @@ export interface CronJobView {
   /** Who applied it with an owner. A prune for that owner may delete it. */
   readonly owner?: string;
   readonly nextAt?: number;
-  /** Only for a single CronJob: the occurrences that are due but wait, and the run that holds them. */
+  /** The occurrences that are due but wait, and the run that holds them. A list omits this. */
   readonly held?: Interval & { readonly runId?: string | undefined };
   /** The outcome of the latest occurrence that has ended or was missed. */
   readonly lastOutcome?: "succeeded" | "failed" | "cancelled" | "missed";

@@ -86,7 +86,7 @@ export function nextPace(before: Pace, decision: Decision, facts: PaceFacts): Pa
 export const troubleOf = (pace: Pace, { isBusy }: { readonly isBusy: boolean }): Pace["trouble"] =>
   isBusy ? pace.trouble : undefined;
 
-/** Whether the schedule works through a backlog, and the last run has started less late than any. */
+/** Whether the schedule works through a backlog, without having lost ground. */
 export const isCatchingUp = ({ lag }: Pace): boolean =>
   lag !== undefined && lag.setbacks === 0 && lag.lastMs >= MINUTE;
 
@@ -94,8 +94,8 @@ export const isCatchingUp = ({ lag }: Pace): boolean =>
  * The policy for the next decision, and under `Skip` the run that has delayed its occurrences.
  *
  * A backfill, rerun or retry costs no occurrence. While one is active, `Supersede` becomes `Queue`,
- * so that it is not cancelled. `Skip` becomes `Forbid`, and stays so until the held occurrences have
- * run, unless one of those runs takes longer than the time to the following occurrence.
+ * so that it is not cancelled. `Skip` becomes `Forbid`, and stays so until the held occurrences
+ * have run, unless one of those runs takes longer than the time to the following occurrence.
  */
 export function policyNow(
   { concurrencyPolicy: policy }: ScheduleSpec,

@@ -34,9 +34,9 @@ export interface Turns {
 }
 
 /**
- * Which of a schedule's `waiting` runs start now. Under `Allow`, a catch-up run starts when no other
- * one is working, and all others at once. Under every other policy, one run starts, and only if
- * none is `active`.
+ * Which of a schedule's `waiting` runs start now. Under `Allow`, a catch-up run starts when no
+ * other one is working, and all others at once. Under every other policy, one run starts, and only
+ * if none is `active`.
  *
  * List the waiting runs oldest first, with those that were just created. A run is active from its
  * turn until all of its work has stopped, also that of its children. Call this after each decision,

@@ -106,6 +106,10 @@ export const suspend = (rows: readonly Named[]): Action => ({
   },
 });
 
+const NEXT_OCCURRENCE = "what was held before the pause, or else the next occurrence";
+const heldText = (held: Occurrences): string =>
+  `the ${countOfOccurrences(held)} held before the pause, due ${spanText(held)}`;
+
 /** A schedule's page knows what was held before the pause, and what has come due during it. */
 export const resume = (
   rows: readonly Named[],
@@ -113,9 +117,7 @@ export const resume = (
 ): Action => ({
   name: `Resume ${subjectOf(rows)}`,
   will:
-    (behind
-      ? `Scheduling continues with the ${countOfOccurrences(behind)} held before the pause, due ${spanText(behind)}. `
-      : "Scheduling continues with what was held before the pause, or else the next occurrence. ") +
+    `Scheduling continues with ${behind ? heldText(behind) : NEXT_OCCURRENCE}. ` +
     (passed ? `The ${countOfOccurrences(passed)} ${spanText(passed)}` : "Those during the pause") +
     " will be skipped unless you catch up, and can be backfilled later.",
   ...scopeOf(rows),

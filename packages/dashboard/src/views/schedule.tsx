@@ -149,7 +149,7 @@ function State({ row }: Pick<Props, "row">) {
           )}
           . {passed && `Passed since: ${countOfOccurrences(passed)}, ${spanText(passed)}.`}
           {behind &&
-            ` Held before the pause, and still due after it: ${countOfOccurrences(behind)}, ${spanText(behind)}.`}
+            ` Still due from before the pause: ${countOfOccurrences(behind)}, ${spanText(behind)}.`}
         </p>
       )}
       {waitsFor && (

@@ -43,8 +43,8 @@ export function blockingRunOf(key: string): Readonly<Record<"uid" | "id", string
 }
 
 /**
- * Schedules that do not keep up, and those with a run that takes too long. Each of the latter is one
- * problem, about its oldest run.
+ * Schedules that do not keep up, and those with a run that takes too long. Each of the latter is
+ * one problem, about its oldest run.
  */
 export async function blockedSchedules(fleet: Fleet): Promise<readonly Problem[]> {
   const lagging = await laggingSchedules(fleet);

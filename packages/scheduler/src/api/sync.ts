@@ -3,7 +3,7 @@ import { type Diagnostic, quote } from "@mesh/input";
 import { typeError } from "../errors/errors.ts";
 import { checkStoredInput } from "../jobs/input-checks.ts";
 import type { ScheduleFacts } from "../model/records.ts";
-import type { SyncedList } from "../model/schedule-notes.ts";
+import type { SyncedList } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { CronJobInput, PreparedSchedule } from "../schedules/edit.ts";
 import {

@@ -1,8 +1,7 @@
 import { nextOccurrenceOf } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import type { ScheduleRecord } from "../model/records.ts";
-import { recoveredState } from "../model/schedule.ts";
-import { scheduleNotesOf } from "../model/schedule-notes.ts";
+import { recoveredState, scheduleNotesOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 
 /**

@@ -5,7 +5,7 @@ import type { Instant } from "@mesh/input";
 import { RECHECK_MS } from "../jobs/blocked-runs.ts";
 import { isActive } from "../model/phase.ts";
 import type { ScheduleRecord } from "../model/records.ts";
-import { scheduleNotesOf } from "../model/schedule-notes.ts";
+import { scheduleNotesOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { blockingOverrun, describeOverrun } from "../schedules/overrun.ts";
 import { findWaiting, type Waiting } from "./held.ts";

@@ -11,7 +11,7 @@ import type {
 import type { EnqueueOptions, WorkByName } from "../model/handler-context.ts";
 import type { JobFacts, RunHistory } from "../model/job-state.ts";
 import type { JobRecord, KeptRecords } from "../model/records.ts";
-import type { SyncedList } from "../model/schedule-notes.ts";
+import type { SyncedList } from "../model/schedule.ts";
 import type { WorkSpec } from "../model/spec.ts";
 import type { Scrub } from "../model/values.ts";
 import type { KeepDays, Retention } from "../model/writes.ts";

@@ -34,8 +34,12 @@ import type {
   ScheduleFacts,
   ScheduleRecord,
 } from "../model/records.ts";
-import { type JobTemplate, recoveredState } from "../model/schedule.ts";
-import { scheduleNotesOf, withScheduleNotes } from "../model/schedule-notes.ts";
+import {
+  type JobTemplate,
+  recoveredState,
+  scheduleNotesOf,
+  withScheduleNotes,
+} from "../model/schedule.ts";
 import type { WorkSpec } from "../model/spec.ts";
 import { advanceJob } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";

@@ -3,13 +3,13 @@
 import { quote } from "@mesh/input";
 import { typeError } from "../errors/errors.ts";
 import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/records.ts";
-import { scheduleLabel } from "../model/schedule.ts";
 import {
   isListedIn,
   type SyncedList,
+  scheduleLabel,
   scheduleNotesOf,
   withScheduleNotes,
-} from "../model/schedule-notes.ts";
+} from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { CronJobInput, Edited, PlannedEdit, PreparedSchedule } from "./edit.ts";
 import { emitPassedOver, planEdit, prepareSchedule, warningsOf } from "./edit.ts";

@@ -7,8 +7,7 @@ import { shareKeepDays } from "../jobs/keep-days.ts";
 import { earliest } from "../model/collections.ts";
 import { decisionEvents, type SchedulerEvent, scheduleEvent } from "../model/events.ts";
 import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/records.ts";
-import { scheduleLabel, utc } from "../model/schedule.ts";
-import { scheduleNotesOf, withScheduleNotes } from "../model/schedule-notes.ts";
+import { scheduleLabel, scheduleNotesOf, utc, withScheduleNotes } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideFacts } from "./decide.ts";
 import { blockingOverrun, describeOverrun } from "./overrun.ts";
@@ -128,8 +127,8 @@ function troubleEvents(
 
 /**
  * Reports once that a run takes too long, if it holds others or makes the schedule skip them.
- * Returns the decided schedule, which wakes at that time. A control plane, which has no definitions,
- * reports this itself.
+ * Returns the decided schedule, which wakes at that time. A control plane, which has no
+ * definitions, reports this itself.
  */
 function watchOverrun(
   { definitions, zones }: Runtime,

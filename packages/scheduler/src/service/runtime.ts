@@ -72,12 +72,16 @@ export function withRecorder(runtime: Runtime): Runtime {
   return { ...runtime, recorder, emit };
 }
 
-const PROBLEMS =
-  /^(job\.(failed|problem|notStopping|suspected)|schedule\.(?!clock|removed)|work\.unknown|worker|store)/;
+const PROBLEMS: readonly RegExp[] = [
+  /^job\.(failed|problem|notStopping|suspected)/,
+  /^schedule\.(?!clock|removed)/,
+  /^(work\.unknown|worker|store)/,
+];
 
 /** Without `onEvent`, problems become process warnings. */
 function warn({ type, message }: SchedulerEvent): void {
-  if (PROBLEMS.test(type)) inNeutralContext(() => process.emitWarning(message, "SchedulerWarning"));
+  if (!PROBLEMS.some((pattern) => pattern.test(type))) return;
+  inNeutralContext(() => process.emitWarning(message, "SchedulerWarning"));
 }
 
 const SLOW_OPENING_MS = 1_000;

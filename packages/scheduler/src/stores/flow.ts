@@ -2,7 +2,7 @@ import type { GroupLimitChanges, GroupLimits } from "@mesh/concurrency";
 import type { LimitPatch } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord, JobWrite, KeptJobs } from "../model/records.ts";
-import type { SyncedList } from "../model/schedule-notes.ts";
+import type { SyncedList } from "../model/schedule.ts";
 import type { NewEdge } from "./job-data.ts";
 
 // The part of a store that flow control needs: limits, pauses, rate counts and live workers. The

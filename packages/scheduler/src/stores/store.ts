@@ -14,7 +14,7 @@ import type {
   ScheduleFacts,
   ScheduleRecord,
 } from "../model/records.ts";
-import type { SyncedList } from "../model/schedule-notes.ts";
+import type { SyncedList } from "../model/schedule.ts";
 import type { JobEnds } from "./ends.ts";
 import type { Exchange } from "./exchange.ts";
 import type { FlowStore, WorkGroup } from "./flow.ts";

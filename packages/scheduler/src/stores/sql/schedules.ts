@@ -13,8 +13,13 @@ import type {
   ScheduleRecord,
 } from "../../model/records.ts";
 import { BLOCKED_RUNS, byKeyText, KEPT_RUNS, keyText } from "../../model/records.ts";
-import { runKeysOf, withNames } from "../../model/schedule.ts";
-import { isListedIn, type SyncedList, scheduleNotesOf } from "../../model/schedule-notes.ts";
+import {
+  isListedIn,
+  runKeysOf,
+  type SyncedList,
+  scheduleNotesOf,
+  withNames,
+} from "../../model/schedule.ts";
 import { type Columns, type Exec, ignoreEnded, type Row, type Statement } from "../database.ts";
 import { notificationsOf, type Topic } from "../notifications.ts";
 import type { InternalStore } from "../store.ts";

@@ -24,7 +24,7 @@ import { firstStart } from "./023-first-start.ts";
 import { groupLimits } from "./024-group-limits.ts";
 import { notifiesEnd } from "./025-notifies-end.ts";
 import { declarations } from "./026-declarations.ts";
-import { unusedObjects } from "./027-unused-objects.ts";
+import { notesAndCleanup } from "./027-notes-and-cleanup.ts";
 import type { PostgresMigration } from "./upgrade.ts";
 
 /**
@@ -58,5 +58,5 @@ export const UPGRADES: readonly ((schema: string) => PostgresMigration)[] = [
   groupLimits,
   notifiesEnd,
   declarations,
-  unusedObjects,
+  notesAndCleanup,
 ];

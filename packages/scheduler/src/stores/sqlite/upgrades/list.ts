@@ -19,7 +19,7 @@ import { orderAndPatches } from "./018-order-and-patches.ts";
 import { firstStart } from "./019-first-start.ts";
 import { groupLimits } from "./020-group-limits.ts";
 import { declarations } from "./021-declarations.ts";
-import { unusedColumn } from "./022-unused-column.ts";
+import { notesAndCleanup } from "./022-notes-and-cleanup.ts";
 import type { CompatibleMigration, Migration } from "./upgrade.ts";
 
 /**
@@ -46,7 +46,7 @@ export const MIGRATIONS: readonly Migration[] = [
   firstStart,
   groupLimits,
   declarations,
-  unusedColumn,
+  notesAndCleanup,
 ];
 
 /** The migrations that record no step. They run before `lockOut`, as a part of its step. */

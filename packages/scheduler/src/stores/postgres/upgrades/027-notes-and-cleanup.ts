@@ -1,6 +1,5 @@
 import { dropTriggers, PREVIEW_TRIGGERS } from "./014-keys.ts";
 import { refuseOlderClaims } from "./020-fence.ts";
-import { scheduleNotes } from "./027-schedule-notes.ts";
 import type { PostgresMigration } from "./upgrade.ts";
 
 const OLDER_MARKERS: readonly string[] = [
@@ -19,11 +18,28 @@ const OLDER_MARKERS: readonly string[] = [
 const UNUSED_FUNCTIONS: readonly string[] = ["notice_deletion", "restore_place", "perform_request"];
 
 /**
+ * Adds what a schedule remembers between decisions, and the lists that a worker has synced.
+ * Triggers and reruns join the occurrences in `jobs_blocked_runs`, so it scans `jobs` once.
+ */
+const scheduleNotes = (schema: string): readonly string[] => [
+  `alter table ${schema}.schedules add column notes text`,
+  `alter table ${schema}.workers add column lists text`,
+  `create index schedules_noted on ${schema}.schedules (uid) where notes is not null`,
+  `create index schedules_predecessors on ${schema}.schedules (namespace, name, deleted_at)
+    where deleted_at is not null`,
+  `drop index ${schema}.jobs_blocked_runs`,
+  `create index jobs_blocked_runs on ${schema}.jobs (schedule_uid,
+      (case when history is null and run not like '{"origin":"backfill:%' then 0 else 1 end),
+      created_at, seq)
+    where schedule_uid is not null and due_at is null and worker is null and status = 'pending'`,
+];
+
+/**
  * Stops the running processes of 0.6.0 as migration 20 does for older ones, and drops the columns,
  * triggers and markers that only earlier releases used. The calls that releases up to 0.5.0 stored
  * in `requests` become Jobs and messages, and that table goes too.
  */
-export const unusedObjects = (schema: string): PostgresMigration => ({
+export const notesAndCleanup = (schema: string): PostgresMigration => ({
   marker: "has_step_27",
   locks: [
     "schedules",
