@@ -4,7 +4,7 @@
 export { type BackfillPlan, planBackfill, provesGap } from "./decide/backfill.ts";
 export { heldOccurrences } from "./decide/held.ts";
 export { overrunAt } from "./decide/overrun.ts";
-export { isCatchingUp, nextPace, type Pace, policyNow, troubleOf } from "./decide/pace.ts";
+export { isCatchingUp, nextPace, policyNow, troubleOf } from "./decide/pace.ts";
 export { continuesBacklog } from "./decide/turns.ts";
 export { DEPLOY_MS, skipAbsence } from "./edit/backlog.ts";
 export { ineffectiveSettings } from "./edit/ineffective-settings.ts";
@@ -44,6 +44,7 @@ export {
   secondsSuffix,
   triggerName,
 } from "./model/names.ts";
+export type { Pace } from "./model/pace.ts";
 export { defaultMissed, mayHaveSeconds } from "./model/spec.ts";
 export { spreadOffsetMs } from "./model/state.ts";
 export { timesOf } from "./model/window.ts";

@@ -4,42 +4,10 @@
 import { timetable, type ZoneSource } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import type { Decision } from "../model/decision.ts";
+import type { Delay, Lag, Pace, Trouble } from "../model/pace.ts";
 import type { ConcurrencyPolicy, ScheduleSpec } from "../model/spec.ts";
 import { MINUTE } from "../model/window.ts";
 import { MAX_TOLERANCE_MS, TOLERATED_OCCURRENCES } from "./overrun.ts";
-
-/** What a schedule remembers between decisions. It is empty while every run starts on time. */
-export interface Pace {
-  /** The last decision left an occurrence or a run waiting for a run. */
-  readonly isWaiting?: true | undefined;
-  readonly lag?: Lag | undefined;
-  /** How many runs in a row the policy has stopped for a newer occurrence. */
-  readonly replaced?: number | undefined;
-  readonly delay?: Delay | undefined;
-  readonly trouble?: Trouble | undefined;
-}
-
-/** How late the runs have started, since the schedule last gained ground. */
-interface Lag {
-  readonly leastMs: number;
-  readonly mostMs: number;
-  readonly lastMs: number;
-  /** How often `mostMs` has grown. */
-  readonly setbacks: number;
-}
-
-/** Under `Skip`: a backfill, rerun or retry has held occurrences, and their runs are not done. */
-interface Delay {
-  readonly by: string;
-  /** After this instant, the present run would have cost an occurrence without the delay too. */
-  readonly until?: Instant | undefined;
-}
-
-/** Why a schedule needs attention: its lag keeps growing, or its runs are replaced. */
-interface Trouble {
-  readonly kind: "behind" | "replaced";
-  readonly since: Instant;
-}
 
 /** What came of a decision, once `decideTurns` has been applied to its runs. */
 export interface PaceFacts {

@@ -1,7 +1,7 @@
 // The words for a schedule that does not keep up, which the library, the fleet and the CLI share.
 
-import type { Pace } from "../decide/pace.ts";
 import type { Interval } from "../model/interval.ts";
+import type { Pace } from "../model/pace.ts";
 import { formatDuration, formatUtc } from "./time.ts";
 
 /** The occurrences that are due and have not started, and the run that holds them. */
