@@ -4,12 +4,12 @@
 export { type BackfillPlan, planBackfill, provesGap } from "./decide/backfill.ts";
 export { heldOccurrences } from "./decide/held.ts";
 export { overrunAt } from "./decide/overrun.ts";
-export { isCatchingUp, nextPace, policyNow, troubleOf } from "./decide/pace.ts";
+export { isCatchingUp, nextPace, policyNow } from "./decide/pace.ts";
 export { continuesBacklog } from "./decide/turns.ts";
 export { DEPLOY_MS, skipAbsence } from "./edit/backlog.ts";
 export { ineffectiveSettings } from "./edit/ineffective-settings.ts";
 export { resolveOccurrence } from "./explain/decision.ts";
-export { explainHeld, explainTrouble, type Held } from "./explain/pace.ts";
+export { explainHeld, explainPace, type Held } from "./explain/pace.ts";
 export { explainWait, type RunTimes } from "./explain/wait.ts";
 export { type DueJobs, decideBacklog } from "./flow/backlog.ts";
 export {
@@ -45,7 +45,7 @@ export {
   triggerName,
 } from "./model/names.ts";
 export type { Pace } from "./model/pace.ts";
-export { defaultMissed, mayHaveSeconds } from "./model/spec.ts";
+export { allowsOverlap, defaultMissed, mayHaveSeconds } from "./model/spec.ts";
 export { spreadOffsetMs } from "./model/state.ts";
 export { timesOf } from "./model/window.ts";
 export { checkSettings } from "./parse/settings.ts";

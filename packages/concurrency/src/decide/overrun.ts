@@ -20,6 +20,7 @@ const MAX_TURN_MS = 1440 * MINUTE;
  * result is at least 5 minutes after that deadline.
  *
  * With `isAwaited`, other runs wait, so the successor is at most a day after the start.
+ * With `isSkipping`, long runs are what the policy is for, so the tolerance is always 60 minutes.
  * Suspension and `endAt` are ignored. `undefined` if the run has no successor.
  *
  * @example
@@ -31,6 +32,7 @@ export function overrunAt(
     readonly startedAt: Instant;
     readonly deadlineAt?: Instant | undefined;
     readonly isAwaited?: boolean | undefined;
+    readonly isSkipping?: boolean | undefined;
     readonly zones?: ZoneSource | undefined;
   },
 ): Instant | undefined {
@@ -45,7 +47,9 @@ export function overrunAt(
   if (successorAt === Infinity) return undefined;
   const latestAt = successorAt + MAX_TOLERANCE_MS;
   const later = occurrences.between(successorAt, latestAt, TOLERATED_OCCURRENCES);
-  const toleratedAt = later[TOLERATED_OCCURRENCES - 1] ?? latestAt;
+  const toleratedAt = options.isSkipping
+    ? latestAt
+    : (later[TOLERATED_OCCURRENCES - 1] ?? latestAt);
   const at = Math.max(toleratedAt, successorAt + MIN_TOLERANCE_MS) + offsetMs;
   if (deadlineAt === undefined) return at;
   return Math.max(at, checkInstant(deadlineAt, "deadlineAt") + MIN_TOLERANCE_MS);

@@ -4,8 +4,8 @@
 import { timetable, type ZoneSource } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import type { Decision } from "../model/decision.ts";
-import type { Delay, Lag, Pace, Trouble } from "../model/pace.ts";
-import type { ConcurrencyPolicy, ScheduleSpec } from "../model/spec.ts";
+import type { Condition, Delay, Lag, Pace } from "../model/pace.ts";
+import { allowsOverlap, type ConcurrencyPolicy, type ScheduleSpec } from "../model/spec.ts";
 import { MINUTE } from "../model/window.ts";
 import { MAX_TOLERANCE_MS, TOLERATED_OCCURRENCES } from "./overrun.ts";
 
@@ -17,7 +17,14 @@ export interface PaceFacts {
   readonly oldestAt?: Instant | undefined;
   /** Whether the decision has created catch-up runs. */
   readonly addsCatchUps: boolean;
+  /** Whether runs waited for their turn before the decision, and whether any do after it. */
+  readonly hadBlockedRuns: boolean;
   readonly hasBlockedRuns: boolean;
+  /**
+   * Present if a run that was created on time still waits for a worker: how late the newest such
+   * run that has got one has started, if that is known.
+   */
+  readonly queue?: { readonly lagMs?: number | undefined } | undefined;
   /** The active backfill, rerun or retry. */
   readonly repairId?: string | undefined;
   /** The result of `policyNow`. */
@@ -31,39 +38,33 @@ const TREND = 3;
 /** The pace after a decision. */
 export function nextPace(before: Pace, decision: Decision, facts: PaceFacts): Pace {
   const { now } = decision.evidence;
-  const isWaiting = decision.wake.kind === "runEnd" || facts.hasBlockedRuns;
+  const isQueued = allowsOverlap(decision.schedule.spec) && facts.queue !== undefined;
+  const isWaiting = decision.wake.kind === "runEnd" || facts.hasBlockedRuns || isQueued;
   const { lag, isBehind } = nextLag(before, decision, facts, isWaiting);
   const replaced = facts.repairId === undefined ? countReplaced(before, decision) : 0;
   const kind = replaced >= TREND ? "replaced" : isBehind ? "behind" : undefined;
-  const trouble: Trouble | undefined =
-    kind && (kind === before.trouble?.kind ? before.trouble : { kind, since: now });
+  const condition: Condition | undefined =
+    kind && (kind === before.condition?.kind ? before.condition : { kind, since: now });
   const delay = nextDelay(before, decision, facts);
   return {
     ...(isWaiting && { isWaiting }),
     ...(lag && { lag }),
     ...(replaced > 0 && { replaced }),
     ...(delay && { delay }),
-    ...(trouble && { trouble }),
+    ...(condition && { condition }),
   };
 }
 
-/**
- * Why a schedule needs attention now. `isBusy` says that it has an unfinished run, or is about to
- * be decided. Otherwise its last run has ended by itself, and nothing was waiting for that.
- */
-export const troubleOf = (pace: Pace, { isBusy }: { readonly isBusy: boolean }): Pace["trouble"] =>
-  isBusy ? pace.trouble : undefined;
-
-/** Whether the schedule works through a backlog, without having lost ground. */
+/** Whether the schedule works through a backlog, and its last run has lost no ground. */
 export const isCatchingUp = ({ lag }: Pace): boolean =>
-  lag !== undefined && lag.setbacks === 0 && lag.lastMs >= MINUTE;
+  lag !== undefined && lag.lastMs >= MINUTE && (lag.setbacks === 0 || lag.lastMs < lag.mostMs);
 
 /**
  * The policy for the next decision, and under `Skip` the run that has delayed its occurrences.
  *
  * A backfill, rerun or retry costs no occurrence. While one is active, `Supersede` becomes `Queue`,
  * so that it is not cancelled. `Skip` becomes `Forbid`, and stays so until the held occurrences
- * have run, unless one of those runs takes longer than the time to the following occurrence.
+ * have run, except while one of those runs takes longer than the time to the following occurrence.
  */
 export function policyNow(
   { concurrencyPolicy: policy }: ScheduleSpec,
@@ -86,8 +87,9 @@ export function policyNow(
 function nextDelay(
   before: Pace,
   { schedule, evidence: { now } }: Decision,
-  { delayedBy: by, repairId, started, zones }: PaceFacts,
+  { delayedBy, repairId, started, hadBlockedRuns, zones }: PaceFacts,
 ): Delay | undefined {
+  const by = delayedBy ?? (hadBlockedRuns ? before.delay?.by : undefined);
   if (by === undefined) return undefined;
   if (repairId !== undefined) return { by };
   if (started === undefined) return before.delay;
@@ -96,12 +98,13 @@ function nextDelay(
   return { by, until: now + nextAt - occurrenceAt };
 }
 
-/** A run that starts although none was stopped for it shows that the previous one has finished. */
+/** The count restarts when a run ends by itself. `Supersede` awaits the end of one that it stops. */
 function countReplaced({ replaced = 0, isWaiting }: Pace, decision: Decision): number {
   const { stopRunIds, outcomes, evidence } = decision;
   if (stopRunIds.length > 0) return replaced + 1;
   const followsStop = isWaiting && evidence.schedule.spec.concurrencyPolicy === "Supersede";
-  return outcomes.some(({ outcome }) => outcome === "create") && !followsStop ? 0 : replaced;
+  const isFree = evidence.active.length === 0 || outcomes.some((one) => one.outcome === "create");
+  return isFree && !followsStop ? 0 : replaced;
 }
 
 const ON_TIME: Lag = { leastMs: 0, mostMs: 0, lastMs: 0, setbacks: 0 };
@@ -111,24 +114,24 @@ const ON_TIME: Lag = { leastMs: 0, mostMs: 0, lastMs: 0, setbacks: 0 };
  * or an hour. It has recovered when the lag has shrunk by as much, or a run did not have to wait.
  */
 function nextLag(
-  { lag: before, isWaiting: wasWaiting, trouble }: Pace,
+  { lag: before, isWaiting: wasWaiting, condition }: Pace,
   decision: Decision,
   facts: PaceFacts,
   isWaiting: boolean,
 ): { readonly lag?: Lag | undefined; readonly isBehind: boolean } {
-  const { now, offsetMs = 0, schedule, active } = decision.evidence;
-  const wasBehind = trouble?.kind === "behind";
-  const at = measuredOccurrence(schedule.spec, facts);
-  if (at === undefined) {
-    const isOver = !isWaiting && (active.length === 0 || isAllow(schedule.spec));
+  const { spec } = decision.schedule;
+  const { now, active } = decision.evidence;
+  const wasBehind = condition?.kind === "behind";
+  const lastMs = measureLag(decision, facts);
+  if (lastMs === undefined) {
+    const isOver = !isWaiting && (active.length === 0 || allowsOverlap(spec));
     return isOver ? { isBehind: false } : { lag: before, isBehind: wasBehind };
   }
-  const lastMs = Math.max(0, now - offsetMs - at);
   const fresh = { leastMs: lastMs, mostMs: lastMs, lastMs, setbacks: 0 };
   const restart = isWaiting ? { lag: fresh, isBehind: false } : { isBehind: false };
   const { leastMs, mostMs, setbacks: earlier } = before ?? ON_TIME;
   if (!wasWaiting || lastMs < leastMs) return restart;
-  const toleranceMs = toleranceAt(schedule.spec, at, facts.zones);
+  const toleranceMs = toleranceAt(spec, now - lastMs, facts.zones);
   if (wasBehind && lastMs <= mostMs - toleranceMs) return restart;
   const setbacks = earlier + (lastMs > mostMs ? 1 : 0);
   return {
@@ -137,16 +140,15 @@ function nextLag(
   };
 }
 
-const isAllow = ({ concurrencyPolicy = "Allow" }: ScheduleSpec): boolean =>
-  concurrencyPolicy === "Allow";
-
 /**
- * The occurrence whose age is the schedule's lag. Under `Allow`, a backlog ends by itself however
- * slow its runs are, so it is measured only when more runs join it.
+ * How late the run is that gets the turn. Under `Allow`, a backlog ends by itself however slow its
+ * runs are, so the lag is measured only when more runs join it, or queue for a worker.
  */
-function measuredOccurrence(spec: ScheduleSpec, facts: PaceFacts): Instant | undefined {
-  if (!isAllow(spec)) return facts.started?.occurrenceAt;
-  return facts.addsCatchUps ? facts.oldestAt : undefined;
+function measureLag({ schedule, evidence }: Decision, facts: PaceFacts): number | undefined {
+  const { now, offsetMs = 0 } = evidence;
+  const ageOf = (at: Instant | undefined) => at && Math.max(0, now - offsetMs - at);
+  if (!allowsOverlap(schedule.spec)) return ageOf(facts.started?.occurrenceAt);
+  return facts.addsCatchUps ? ageOf(facts.oldestAt) : facts.queue?.lagMs;
 }
 
 function toleranceAt(spec: ScheduleSpec, at: Instant, zones: ZoneSource | undefined): number {

@@ -9,7 +9,7 @@ import {
   type Instant,
 } from "@mesh/input";
 import type { Decision } from "../model/decision.ts";
-import { type ConcurrencyPolicy, POLICIES } from "../model/spec.ts";
+import { allowsOverlap, type ConcurrencyPolicy, POLICIES } from "../model/spec.ts";
 import { MINUTE } from "../model/window.ts";
 
 /** A run of a schedule that has not finished. */
@@ -54,7 +54,7 @@ export function decideTurns(
   }
   const active = checkRuns(checkObject(runs, "runs").active, "runs.active");
   const waiting = checkRuns(runs.waiting, "runs.waiting");
-  const isSerial = (policy ?? "Allow") !== "Allow";
+  const isSerial = !allowsOverlap({ concurrencyPolicy: policy });
   const takesTurn = ({ isCatchUp = false }: TurnRun): boolean => isSerial || isCatchUp;
   const line = waiting.filter(takesTurn);
   const next = line.find(({ isRequested }) => !isRequested) ?? line[0];

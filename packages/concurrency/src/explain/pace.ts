@@ -9,14 +9,14 @@ export interface Held extends Interval {
   readonly runId?: string | undefined;
 }
 
-/** What is wrong with a schedule whose pace has a `trouble`, and what to do about it. */
-export function explainTrouble({ trouble, lag, replaced }: Pace): string {
+/** What is wrong with a schedule whose pace has a `condition`, and what to do about it. */
+export function explainPace({ condition, lag, replaced }: Pace): string {
   const faster = "make them faster or less frequent";
-  if (trouble?.kind === "replaced") {
+  if (condition?.kind === "replaced") {
     return `its last ${replaced} runs were replaced before they finished: ${faster}`;
   }
   const late = `now ${formatDuration(lag?.lastMs ?? 0)} late`;
-  return `its runs start later and later, ${late}: ${faster}, or set missed to Latest`;
+  return `its runs start later and later, ${late}: ${faster}`;
 }
 
 /** Which occurrences are held, and by what. */

@@ -8,7 +8,7 @@ export interface Pace {
   /** How many runs in a row the policy has stopped for a newer occurrence. */
   readonly replaced?: number | undefined;
   readonly delay?: Delay | undefined;
-  readonly trouble?: Trouble | undefined;
+  readonly condition?: Condition | undefined;
 }
 
 /** How late the runs have started, since the schedule last gained ground. */
@@ -28,7 +28,7 @@ export interface Delay {
 }
 
 /** Why a schedule needs attention: its lag keeps growing, or its runs are replaced. */
-export interface Trouble {
+export interface Condition {
   readonly kind: "behind" | "replaced";
   readonly since: Instant;
 }

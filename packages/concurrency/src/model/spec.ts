@@ -75,6 +75,10 @@ export const MAX_SPREAD_SECONDS = 86_400;
 export const MAX_CYCLE = 1_000;
 export const MAX_COUNT = 1e9;
 
+/** Whether the policy is `Allow`, the only one under which runs may overlap. */
+export const allowsOverlap = (spec: Pick<ScheduleSpec, "concurrencyPolicy">): boolean =>
+  (spec.concurrencyPolicy ?? "Allow") === "Allow";
+
 /** The maximum number of occurrences in one decision. */
 export function limitOf(spec: ScheduleSpec): number {
   const limit = spec.missedScheduleLimit ?? DEFAULT_LIMIT;

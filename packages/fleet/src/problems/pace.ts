@@ -9,7 +9,7 @@ export const uidOfPaceKey = (key: string): string | undefined => /^pace:(.+)$/.e
 
 /** Schedules whose lag keeps growing, or whose runs are all replaced. */
 export async function laggingSchedules({ scheduler }: Fleet): Promise<readonly Problem[]> {
-  return (await scheduler.monitoring.troubled()).map(({ uid, attention }) => {
+  return (await scheduler.monitoring.lagging()).map(({ uid, attention }) => {
     const { namespace, schedule = "", message: reason } = attention;
     const notice = alertOf({ namespace, schedule }, { kind: "lagging", reason });
     return { key: paceKey(uid), attention, notice };

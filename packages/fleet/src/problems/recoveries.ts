@@ -28,7 +28,7 @@ export async function findRecoveries(fleet: Fleet, keys: Keys): Promise<readonly
   for (const key of keys.closed) {
     const notice =
       (await endedWait(fleet, key, keys)) ??
-      (await endedLag(fleet, key)) ??
+      (await endedLag(fleet, key, keys)) ??
       (await endedNodeProblem(fleet, key));
     if (notice !== undefined) recoveries.push({ closedKey: key, key, notice });
   }
@@ -66,10 +66,11 @@ async function endedNodeProblem(fleet: Fleet, key: string): Promise<Alert | unde
   return { type: "recovered", message, namespace: "", schedule: "", node, module };
 }
 
-/** A CronJob that was deleted, or is failing, has not recovered. */
-async function endedLag(fleet: Fleet, key: string): Promise<Alert | undefined> {
+/** A CronJob that was deleted, or is failing or blocked, has not recovered. */
+async function endedLag(fleet: Fleet, key: string, { open }: Keys): Promise<Alert | undefined> {
   const uid = uidOfPaceKey(key);
   if (uid === undefined || (await isFailing(fleet, uid))) return undefined;
+  if (open.some((one) => blockingRunOf(one)?.uid === uid)) return undefined;
   const [found] = await fleet.scheduler.schedules.list({ uid, limit: 1 });
   return (
     found && alertOf({ namespace: found.namespace, schedule: found.name }, { kind: "keepingUp" })

@@ -198,7 +198,6 @@ export function scheduleCalls(
       const transaction = options?.transaction;
       const runtime = await ready(transaction);
       await removeSchedule(runtime, key, transaction);
-      // The caller may still roll back, so no event reports a removal inside a transaction.
       if (transaction === undefined) runtime.emit(removalEvent(key, runtime.store.now()));
     },
   };

@@ -66,7 +66,10 @@ export function syncCalls(ready: () => Promise<Runtime>): SyncCalls {
       const list = await prepareAll(runtime, schedules, namespace);
       await runtime.definitions?.refresh();
       const names = list.map(({ identity }) => identity.name);
-      const { steps, omitted } = await editAll(runtime, list, { namespace, owner, names });
+      const scope = { namespace, owner, names };
+      const { steps, omitted } = await whileListed(runtime, scope, () =>
+        editAll(runtime, list, scope),
+      );
       const removed = omitted.filter(({ deletedAt }) => deletedAt !== undefined);
       const kept = omitted.length - removed.length;
       const counts = { created: 0, updated: 0, restored: 0, removed: removed.length, unchanged: 0 };
@@ -75,7 +78,6 @@ export function syncCalls(ready: () => Promise<Runtime>): SyncCalls {
         counts[outcome] += 1;
         emitPassedOver(runtime, schedule.identity, passedOver);
       }
-      await noteList(runtime, { namespace, owner, names });
       return { ...counts, ...(kept > 0 && { kept }), warnings: warningsOfChanged(runtime, steps) };
     },
   };
@@ -140,14 +142,31 @@ async function editAll(
   return editAll(runtime, list, scope, ofOthers);
 }
 
-/** Has the workers of this scheduler list these schedules, in place of the owner's earlier ones. */
-async function noteList({ synced }: Runtime, scope: Scope): Promise<void> {
-  const before = synced.lists.find(
-    ({ namespace, owner }) => namespace === scope.namespace && owner === scope.owner,
-  );
-  if (isDeepStrictEqual(before?.names, scope.names)) return;
-  synced.lists = [...synced.lists.filter((one) => one !== before), { ...scope, by: synced.id }];
-  await Promise.all(synced.savers.values().map((save) => save()));
+/**
+ * Has this scheduler's workers list the schedules, in place of the owner's earlier ones, unless
+ * `edit` fails. They do so first, so that no other `sync` removes what `edit` has just stored.
+ */
+async function whileListed<T>(
+  { synced }: Runtime,
+  scope: Scope,
+  edit: () => Promise<T>,
+): Promise<T> {
+  const isOfScope = ({ namespace, owner }: SyncedList): boolean =>
+    namespace === scope.namespace && owner === scope.owner;
+  const before = synced.lists.filter(isOfScope);
+  if (isDeepStrictEqual(before[0]?.names, scope.names)) return edit();
+  const replace = (lists: readonly SyncedList[]): void => {
+    synced.lists = [...synced.lists.filter((one) => !isOfScope(one)), ...lists];
+  };
+  try {
+    replace([{ ...scope, by: synced.id }]);
+    await Promise.all(synced.savers.values().map((save) => save()));
+    return await edit();
+  } catch (error) {
+    // The next heartbeat stores the earlier list again.
+    replace(before);
+    throw error;
+  }
 }
 
 function planSync(

@@ -2,12 +2,12 @@ import type { Interval } from "@mesh/concurrency";
 import { type Held, isCatchingUp } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { type Attention, overdueSince } from "@mesh/views";
-import { attentionOfTrouble } from "../dashboard/attention.ts";
+import { attentionOfLag } from "../dashboard/attention.ts";
 import { waitingOf } from "../inspect/held.ts";
+import { findLaggingSchedules } from "../inspect/lagging.ts";
 import { mergedTest, mergesBehindRuns } from "../inspect/merged-occurrences.ts";
 import { nextRunTimes } from "../inspect/next-runs.ts";
 import { FAILURE_WINDOW_MS } from "../inspect/open-failures.ts";
-import { findTroubles } from "../inspect/troubles.ts";
 import { explainTurn } from "../inspect/why-job.ts";
 import { startTrimmer } from "../jobs/history-limits.ts";
 import type { LedgerRecord, ScheduleKey, ScheduleRecord } from "../model/records.ts";
@@ -206,7 +206,7 @@ export interface MonitoringOperations {
    */
   blocked(limit: number): Promise<readonly BlockedSchedule[]>;
   /** Lists the schedules whose lag keeps growing, or whose runs are all replaced. */
-  troubled(): Promise<readonly { readonly uid: string; readonly attention: Attention }[]>;
+  lagging(): Promise<readonly { readonly uid: string; readonly attention: Attention }[]>;
   /** Lists each schedule's oldest run that is on a worker or between attempts, oldest first. */
   oldestRuns(query: {
     readonly createdBy: Instant;
@@ -288,10 +288,10 @@ export function monitoringOperations(runtime: Runtime, sql: ControlPlaneSql): Mo
         .filter(({ notes }) => !isCatchingUp(scheduleNotesOf({ notes: notes ?? "{}" }).pace ?? {}))
         .map((row) => ({ ...row, waitsForRun: Boolean(row.waitsForRun) }));
     },
-    troubled: async () =>
-      (await findTroubles(runtime)).map((one) => ({
+    lagging: async () =>
+      (await findLaggingSchedules(runtime)).map((one) => ({
         uid: one.schedule.uid,
-        attention: attentionOfTrouble(one),
+        attention: attentionOfLag(one),
       })),
     oldestRuns: ({ createdBy, limit }) => sql.query(sql.oldestRuns, [createdBy, limit]),
     missed: (uid, { after, limit }) => sql.query(sql.missedOccurrences, [uid, after, limit]),

@@ -4,6 +4,7 @@ import type { Attention, Mark, Strips } from "@mesh/views";
 import { cached } from "../inspect/cache.ts";
 import { type DependentsOf, readDependents } from "../inspect/dependents.ts";
 import { isoText, type Naming, PLAIN } from "../inspect/job-page.ts";
+import { findLaggingSchedules, type LaggingSchedule, MAX_LAGGING } from "../inspect/lagging.ts";
 import { caughtUpTest, mergedTest } from "../inspect/merged-occurrences.ts";
 import {
   FAILURE_WINDOW_MS,
@@ -12,7 +13,6 @@ import {
   findOpenFailures,
 } from "../inspect/open-failures.ts";
 import { OVERDUE_REASON, overdueMarks, overdueOf } from "../inspect/overdue.ts";
-import { findTroubles, MAX_TROUBLED, type ScheduleTrouble } from "../inspect/troubles.ts";
 import { loadMissedSpecs, ownExitCode, specOf, summaryOf, whyNotRun } from "../inspect/views.ts";
 import { asWoken } from "../inspect/woken.ts";
 import { lastErrorOf, withoutKey } from "../jobs/error-pattern.ts";
@@ -125,12 +125,12 @@ async function findOverdue(runtime: Runtime): Promise<readonly Attention[]> {
 
 /** The schedules that do not keep up. */
 async function findLagging(runtime: Runtime): Promise<readonly Attention[]> {
-  const troubles = await findTroubles(runtime);
-  return troubles.map((one) => attentionOfTrouble(one, troubles.length >= MAX_TROUBLED));
+  const found = await findLaggingSchedules(runtime);
+  return found.map((one) => attentionOfLag(one, found.length >= MAX_LAGGING));
 }
 
-export function attentionOfTrouble(trouble: ScheduleTrouble, hasUnlistedKeys = false): Attention {
-  const { schedule, condition, since, message, runId: jobId, held } = trouble;
+export function attentionOfLag(lagging: LaggingSchedule, hasUnlistedKeys = false): Attention {
+  const { schedule, condition, since, message, runId: jobId, held } = lagging;
   const { count = 1, countIsExact = true } = (condition !== "replaced" && held) || {};
   const at = isoText(since);
   return {

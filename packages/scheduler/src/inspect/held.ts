@@ -1,63 +1,57 @@
 // The occurrences that are due but wait, and the run that they wait for.
 
-import { type Held, heldOccurrences } from "@mesh/concurrency/internal";
-import { factsOf } from "../model/job-state.ts";
-import { fillsGaps, isActive, isRequestedRun } from "../model/phase.ts";
-import {
-  BLOCKED_RUNS,
-  byKeyText,
-  type JobRecord,
-  keyText,
-  type ScheduleRecord,
-} from "../model/records.ts";
+import { allowsOverlap, type Held, heldOccurrences } from "@mesh/concurrency/internal";
+import { isActive } from "../model/phase.ts";
+import { byKeyText, type JobRecord, keyText, type ScheduleRecord } from "../model/records.ts";
 import { runKeysOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { readableState, unlessInvalid } from "./views.ts";
 
-/** What waits in a schedule. */
-export interface Waiting {
-  /** The records of its listed runs. */
-  readonly runs: readonly JobRecord[];
-  /** The run that must end before the next one starts. */
-  readonly runId?: string | undefined;
-  readonly held?: Held | undefined;
-}
+/** The most blocked runs of a schedule that are counted. */
+const MAX_BLOCKED = 1_000;
 
-/** What waits in each schedule, by its uid. The number of statements is that for one schedule. */
-export async function findWaiting(
+/** The held occurrences of each schedule, in one statement at most. */
+export async function findHeld(
   { store, zones }: Runtime,
   schedules: readonly ScheduleRecord[],
-): Promise<ReadonlyMap<string, Waiting>> {
-  const keys = schedules.flatMap(runKeysOf);
-  const loaded = byKeyText(keys.length === 0 ? [] : await store.loadJobs(keys));
-  // Triggers and reruns can be ahead of the first blocked occurrence.
-  const blockedOf = Map.groupBy(
-    (await store.blockedRuns(schedules, BLOCKED_RUNS)).filter((run) => !fillsGaps(run)),
-    ({ scheduleUid = "" }) => scheduleUid,
-  );
+): Promise<readonly (Held | undefined)[]> {
+  const found = await store.blockedOccurrences(schedules, MAX_BLOCKED + 1);
+  const blockedOf = Map.groupBy(found, ({ scheduleUid }) => scheduleUid);
   const now = store.now();
-  const waitingIn = (record: ScheduleRecord): Waiting => {
-    const listed = runKeysOf(record);
-    const runs = listed.flatMap((key) => loaded.get(keyText(key)) ?? []);
+  return schedules.map((record) => {
     const state = readableState(record.state);
-    const next = blockedOf.get(record.uid)?.find((run) => !isRequestedRun(run));
-    const blocked = next && {
-      occurrenceAt: factsOf(next).scheduledAt ?? next.createdAt,
-      createdAt: next.createdAt,
-    };
-    const isSerial = (state?.spec.concurrencyPolicy ?? "Allow") !== "Allow";
-    const holder = record.waitsForRun ? listed[0] : isSerial ? runs.find(isActive) : undefined;
-    const runId = record.blockedBy ?? holder?.id;
     // Otherwise an occurrence that is due is about to be decided, or overdue.
     const holds = record.waitsForRun || record.blockedBy !== undefined || state?.spec.suspended;
-    const found =
-      state && holds && unlessInvalid(() => heldOccurrences(state, { now, blocked, zones }));
-    if (found) return { runs, runId, held: { ...found, ...(runId && { runId }) } };
-    return record.waitsForRun ? { runs, runId } : { runs };
-  };
-  return new Map(schedules.map((record) => [record.uid, waitingIn(record)]));
+    if (state === undefined || !holds) return undefined;
+    const blocked = (blockedOf.get(record.uid) ?? []).map(({ at }) => at);
+    return unlessInvalid(() => heldOccurrences(state, { now, blocked, limit: MAX_BLOCKED, zones }));
+  });
 }
 
-/** What waits in one schedule. */
-export const waitingOf = async (runtime: Runtime, record: ScheduleRecord): Promise<Waiting> =>
-  (await findWaiting(runtime, [record])).get(record.uid) as Waiting;
+/** What is held in a schedule, and the run that must end before the next one starts. */
+export async function waitingOf(
+  runtime: Runtime,
+  record: ScheduleRecord,
+): Promise<{ readonly held?: Held | undefined; readonly runId?: string | undefined }> {
+  const [held] = await findHeld(runtime, [record]);
+  const runId = held || record.waitsForRun ? await awaitedRunOf(runtime, record) : undefined;
+  return { runId, held: held && { ...held, ...(runId && { runId }) } };
+}
+
+async function awaitedRunOf(runtime: Runtime, record: ScheduleRecord): Promise<string | undefined> {
+  if (record.blockedBy !== undefined) return record.blockedBy;
+  if (record.waitsForRun) return runKeysOf(record)[0]?.id;
+  // The end of a run does not wake a suspended schedule, so a listed run may have ended.
+  if (allowsOverlap(readableState(record.state)?.spec ?? {})) return undefined;
+  return (await loadListedRuns(runtime, [record]))(record).find(isActive)?.id;
+}
+
+/** Loads the runs that the schedules list. Returns the function that gives each one's. */
+export async function loadListedRuns(
+  { store }: Runtime,
+  schedules: readonly ScheduleRecord[],
+): Promise<(schedule: ScheduleRecord) => readonly JobRecord[]> {
+  const keys = schedules.flatMap(runKeysOf);
+  const loaded = byKeyText(keys.length === 0 ? [] : await store.loadJobs(keys));
+  return (schedule) => runKeysOf(schedule).flatMap((key) => loaded.get(keyText(key)) ?? []);
+}

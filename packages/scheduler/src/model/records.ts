@@ -180,7 +180,7 @@ export interface ScheduleFacts {
   /** It is removed, and a new schedule has its name. */
   readonly hasSuccessor?: boolean | undefined;
   /** Its owner's last `sync` omits it, and so does the list of every live worker by now. */
-  readonly isAbandoned?: boolean | undefined;
+  readonly isInNoList?: boolean | undefined;
   /** Ids of its new runs that other Jobs already use; set only after a conflict. */
   readonly namesInUse?: readonly string[] | undefined;
 }
@@ -198,6 +198,8 @@ export interface ScheduleChange {
   readonly evidence?: { readonly at: Instant; readonly text: string } | undefined;
   readonly jobs?: readonly JobRecord[] | undefined;
   readonly writes?: readonly JobWrite[] | undefined;
+  /** The schedule is removed, and the one that has taken over its runs is to be woken. */
+  readonly wakesSuccessor?: boolean | undefined;
   /** The schedule is deleted, with its ledger and evidence. */
   readonly isRemoved?: boolean | undefined;
 }

@@ -125,7 +125,7 @@ export const RUN_ID_PATTERN =
   "^(.+)-(?:19[7-9][0-9]|2[01][0-9]{2})(?:0[1-9]|1[0-2])(?:0[1-9]|[12][0-9]|3[01])" +
   "(?:[01][0-9]|2[0-3])[0-5][0-9](?:s(?:0[1-9]|[1-5][0-9]))?$";
 
-/** What a schedule remembers between decisions. A schedule whose runs are on time has no notes. */
+/** What a schedule remembers between decisions. Usually that is nothing. */
 export interface ScheduleNotes {
   readonly pace?: Pace | undefined;
   /** The run that was reported for taking too long, while it is in the way. */
@@ -134,6 +134,8 @@ export interface ScheduleNotes {
   readonly isAhead?: true | undefined;
   /** Its owner's last `sync` omits it, but a live worker's list has it. */
   readonly isUnlisted?: true | undefined;
+  /** It was removed in a caller's transaction, so no event has reported that yet. */
+  readonly isUnreported?: true | undefined;
 }
 
 export const scheduleNotesOf = ({ notes = "{}" }: Pick<ScheduleRecord, "notes">): ScheduleNotes =>

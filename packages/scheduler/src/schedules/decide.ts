@@ -56,8 +56,6 @@ export function decideFacts(
   /** What became of runs that were lost, or are to stop. */
   readonly events: readonly SchedulerEvent[];
   readonly aheadUntil?: Instant;
-  /** Whether a run gets its turn. */
-  readonly hasStarted?: boolean;
   /** The change only stops runs, and the decision is made again at once. */
   readonly isPostponed?: true;
 } {
@@ -97,6 +95,8 @@ export function decideFacts(
     started: started && { occurrenceAt: occurrenceOf(started) },
     oldestAt: occurrenceOf(runs.find(isBlocked) ?? added[0]),
     addsCatchUps: catchUps.size > 0,
+    queue: queueOf(runs),
+    hadBlockedRuns: record.blockedBy !== undefined,
     hasBlockedRuns: turns.record.blockedBy !== undefined,
     zones: runtime.zones,
   });
@@ -106,7 +106,6 @@ export function decideFacts(
   return {
     decision,
     events,
-    hasStarted: started !== undefined,
     change: {
       record: withScheduleNotes(nextRecord(turns, decision, hasEnded), { pace, isAhead }),
       ledger,
@@ -121,6 +120,14 @@ export function decideFacts(
 /** The occurrence of a run without a turn, unless somebody has requested the run. */
 const occurrenceOf = (run: JobRecord | undefined): Instant | undefined =>
   run && !isRequestedRun(run) ? factsOf(run).scheduledAt : undefined;
+
+/** The `queue` of `nextPace`. A run with a history has started before, at a time that is not read. */
+function queueOf(runs: readonly JobRecord[]): { readonly lagMs?: number | undefined } | undefined {
+  const onTime = runs.filter((run) => !isRequestedRun(run) && !isCatchUp(run));
+  if (!onTime.some(isQueued)) return undefined;
+  const { claimedAt, createdAt = 0 } = onTime.findLast((run) => run.claimedAt !== undefined) ?? {};
+  return { lagMs: claimedAt && claimedAt - createdAt };
+}
 
 /**
  * Calls `decideSchedule` with the policy that applies now. The schedule in the decision keeps its
@@ -146,9 +153,10 @@ function decideNow(
   const isOwn = policy === spec.concurrencyPolicy;
   const state = isOwn ? schedule : { ...schedule, spec: { ...spec, concurrencyPolicy: policy } };
   const options = { now, zones, decided, namesInUse };
-  // The reason for a skip names the run that has the turn, and none that only waits for it.
+  // Under `Skip`, only the run that has the turn holds an occurrence, or is named for its skip.
   const withTurn = active.filter(({ id }) => !runs.some((run) => run.id === id && isBlocked(run)));
-  const named = policy === "Skip" && withTurn.length > 0 ? withTurn : active;
+  const isByTurn = delayedBy !== undefined || (policy === "Skip" && withTurn.length > 0);
+  const named = isByTurn ? withTurn : active;
   let made = decideSchedule(state, named, options);
   if (continuesBacklog(made, since)) made = decideSchedule(state, [], options);
   const decision = isOwn ? made : { ...made, schedule: { ...made.schedule, spec } };

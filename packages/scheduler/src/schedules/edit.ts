@@ -40,6 +40,7 @@ import {
   scheduleLabel,
   stateOf,
   utc,
+  withScheduleNotes,
 } from "../model/schedule.ts";
 import type { WorkSpec } from "../model/spec.ts";
 import { storablePolicy } from "../model/spec.ts";
@@ -356,7 +357,8 @@ function readable(record: ScheduleRecord): ScheduleState | undefined {
 }
 
 /**
- * With a `transaction`, its unstarted runs are cancelled by the decision that follows the commit.
+ * With a `transaction`, the decision that follows the commit cancels its unstarted runs, and emits
+ * the event.
  */
 export async function removeSchedule(
   runtime: Runtime,
@@ -367,7 +369,9 @@ export async function removeSchedule(
     runtime,
     key,
     (facts) => {
-      const record = { ...removalOf(runtime, facts), owner: undefined };
+      const gone = { ...removalOf(runtime, facts), owner: undefined };
+      const later = { ...withScheduleNotes(gone, { isUnreported: true }), wakeAt: gone.deletedAt };
+      const record = transaction === undefined ? gone : later;
       return { answer: record, change: { record } };
     },
     transaction,

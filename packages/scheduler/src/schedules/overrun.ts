@@ -1,4 +1,5 @@
-import { overrunAt } from "@mesh/concurrency/internal";
+import type { ScheduleState } from "@mesh/concurrency";
+import { allowsOverlap, overrunAt } from "@mesh/concurrency/internal";
 import type { ZoneSource } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import { currentTask, deadlineOf } from "@mesh/jobs";
@@ -22,6 +23,7 @@ export function overrunOf(
   schedule: Pick<ScheduleRecord, "state" | "blockedBy">,
   run: JobRecord,
   zones: ZoneSource | undefined,
+  { isSkipping = false } = {},
 ): Overrun | undefined {
   try {
     const state = readJob(run);
@@ -33,25 +35,30 @@ export function overrunOf(
     const isAwaited = schedule.blockedBy === run.id;
     // Under `Allow`, other runs wait only while this one works.
     const startedAt =
-      isAwaited && (parsed.spec.concurrencyPolicy ?? "Allow") === "Allow"
+      isAwaited && allowsOverlap(parsed.spec)
         ? (run.claimedAt ?? currentTask(state).startedAt)
         : (turnAt ?? startsOf(state).firstAt ?? assignedAt);
     if (startedAt === undefined) return undefined;
-    const at = overrunAt(parsed, { startedAt, deadlineAt: stopTimeOf(state), isAwaited, zones });
+    const deadlineAt = stopTimeOf(state);
+    const at = overrunAt(parsed, { startedAt, deadlineAt, isAwaited, isSkipping, zones });
     return at === undefined ? undefined : { runId: run.id, startedAt, at };
   } catch {
     return undefined;
   }
 }
 
-/** The overrun of the run that has the turn in a schedule. */
+/** The overrun of the run for which others wait, or for which `Skip` drops occurrences. */
 export function blockingOverrun(
   schedule: ScheduleRecord,
   runs: readonly JobRecord[],
   zones: ZoneSource | undefined,
 ): Overrun | undefined {
   const run = runs.find((one) => isActive(one) && (schedule.blockedBy ?? one.id) === one.id);
-  return run && overrunOf(schedule, run, zones);
+  if (run === undefined) return undefined;
+  if (schedule.waitsForRun) return overrunOf(schedule, run, zones);
+  const { spec } = JSON.parse(schedule.state) as ScheduleState;
+  const isSkipping = spec.concurrencyPolicy === "Skip" && !spec.suspended;
+  return isSkipping ? overrunOf(schedule, run, zones, { isSkipping }) : undefined;
 }
 
 export const describeOverrun = ({ runId, startedAt }: Overrun): string =>

@@ -52,19 +52,6 @@ export function removalEvent(
   return scheduleEvent("schedule.removed", record, { at, message });
 }
 
-/** Lets the schedule that has taken over the runs of a removed one see that they have ended. */
-export function wakeSuccessor(
-  { store }: Runtime,
-  { namespace, name }: ScheduleRecord,
-): Promise<void> {
-  return store.editSchedule({ namespace, name }, (facts) => ({
-    answer: undefined,
-    change: facts?.record.waitsForRun
-      ? { record: { ...facts.record, wakeAt: store.now() } }
-      : undefined,
-  }));
-}
-
 /** Cancels the unstarted runs of a stored schedule, if it is removed and their time has come. */
 export async function cancelUnstartedRuns(runtime: Runtime, record: ScheduleRecord): Promise<void> {
   const { store } = runtime;
@@ -87,12 +74,18 @@ export function isUnstartedRun(run: JobRecord): boolean {
 
 /**
  * Until its unstarted runs are cancelled, a removed schedule still gives them their turns. It is
- * deleted when its ledger expires. The end of a run wakes it, for `wakeSuccessor`.
+ * deleted when its ledger expires. The end of a run wakes it, and it then wakes its successor.
  */
 export function decideRemoved(runtime: Runtime, facts: ScheduleFacts): ScheduleChange {
-  const { runs, hasSuccessor } = facts;
+  const { hasSuccessor } = facts;
   // No `sync` can restore a schedule whose name is taken, so its waiting runs are cancelled now.
-  const record = hasSuccessor ? { ...facts.record, owner: undefined } : facts.record;
+  const owner = hasSuccessor ? undefined : facts.record.owner;
+  const record = { ...facts.record, owner, notes: undefined };
+  return { ...windDown(runtime, { ...facts, record }), wakesSuccessor: hasSuccessor };
+}
+
+function windDown(runtime: Runtime, facts: ScheduleFacts): ScheduleChange {
+  const { record, runs } = facts;
   const now = runtime.store.now();
   const cancelsAt = cancelsRunsAt(record, runtime);
   const waitsForRun = runs.some(isActive);

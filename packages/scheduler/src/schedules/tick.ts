@@ -1,5 +1,5 @@
 import type { Decision } from "@mesh/concurrency";
-import { explainTrouble } from "@mesh/concurrency/internal";
+import { explainPace } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { RECHECK_MS } from "../jobs/blocked-runs.ts";
 import { noteDecided } from "../jobs/history-limits.ts";
@@ -7,17 +7,18 @@ import { shareKeepDays } from "../jobs/keep-days.ts";
 import { earliest } from "../model/collections.ts";
 import { decisionEvents, type SchedulerEvent, scheduleEvent } from "../model/events.ts";
 import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/records.ts";
-import { scheduleLabel, scheduleNotesOf, utc, withScheduleNotes } from "../model/schedule.ts";
+import {
+  isListedIn,
+  scheduleLabel,
+  scheduleNotesOf,
+  utc,
+  withScheduleNotes,
+} from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { isRecovering } from "../runtime/loop.ts";
 import { decideFacts } from "./decide.ts";
 import { blockingOverrun, describeOverrun } from "./overrun.ts";
-import {
-  cancelUnstartedRuns,
-  decideRemoved,
-  removalEvent,
-  removalOf,
-  wakeSuccessor,
-} from "./removal.ts";
+import { cancelUnstartedRuns, decideRemoved, removalEvent, removalOf } from "./removal.ts";
 
 /** The most schedules that one transaction decides, and after how many runs it decides no more. */
 const PAGE = 200;
@@ -42,7 +43,6 @@ export function scheduleDecider(runtime: Runtime): () => Promise<Instant | undef
     await Promise.all([store.wakeAhead(), runtime.definitions?.refresh(), shareKeepDays(runtime)]);
     let events: SchedulerEvent[] = [];
     let changes: ScheduleChange[] = [];
-    let succeeded: readonly ScheduleFacts[] = [];
     const { count, nextAt } = await store.decideSchedules({ limit, keep }, (due) => {
       // A retry after a conflict discards the events of the first call.
       events = [];
@@ -53,7 +53,6 @@ export function scheduleDecider(runtime: Runtime): () => Promise<Instant | undef
         runs += change.jobs?.length ?? 0;
         changes.push(change);
       }
-      succeeded = due.slice(0, changes.length).filter(({ hasSuccessor }) => hasSuccessor);
       if (changes.length < due.length) limit = changes.length;
       else if (runs < RUNS / 2) limit = Math.min(2 * limit, PAGE);
       return changes;
@@ -65,8 +64,6 @@ export function scheduleDecider(runtime: Runtime): () => Promise<Instant | undef
       for (const { record } of changes) {
         if (record.deletedAt !== undefined) await cancelUnstartedRuns(runtime, record);
       }
-      for (const { record } of succeeded) await wakeSuccessor(runtime, record);
-      if (succeeded.length > 0) return store.now();
     }
     const isTaken = count === 0 && nextAt !== undefined && nextAt <= store.now();
     takenMs = isTaken ? Math.min(2 * takenMs || TAKEN_MS.first, TAKEN_MS.last) : 0;
@@ -83,22 +80,23 @@ function decideOne(
   const now = runtime.store.now();
   const { record } = facts;
   try {
+    const { pace, isUnlisted, isUnreported } = scheduleNotesOf(record);
+    if (isUnreported) events.push(removalEvent(record, now));
     if (record.deletedAt !== undefined) return decideRemoved(runtime, facts);
-    if (facts.isAbandoned) {
+    if (isAbandoned(runtime, facts)) {
       events.push(removalEvent(record, now));
       return { record: removalOf(runtime, facts) };
     }
     const { decision, change, events: ofRuns, ...decided } = decideFacts(runtime, facts, now);
     events.push(...ofRuns);
     if (decided.isPostponed) return change;
-    const { pace, isUnlisted } = scheduleNotesOf(record);
-    const wasWaiting = pace?.isWaiting && decision.wake.kind === "runEnd" && !decided.hasStarted;
+    const wasWaiting = pace?.isWaiting && decision.wake.kind === "runEnd";
     // `run.held` was emitted when the wait began.
-    const isNews = ({ type }: SchedulerEvent): boolean => !wasWaiting || type !== "run.held";
-    events.push(...decisionEvents(record, decision).filter(isNews));
+    const ofDecision = decisionEvents(record, decision);
+    events.push(...ofDecision.filter(({ type }) => !wasWaiting || type !== "run.held"));
     if (decided.aheadUntil) events.push(clockEvent(record, decision, decided.aheadUntil));
-    events.push(...troubleEvents(record, change.record, now));
-    const next = watchOverrun(runtime, { ...facts, record: change.record }, decision, events);
+    events.push(...paceEvents(record, change.record, now));
+    const next = watchOverrun(runtime, { ...facts, record: change.record }, now, events);
     // A worker that dies wakes nothing.
     const wakeAt = isUnlisted ? Math.min(next.wakeAt ?? Infinity, now + RECHECK_MS) : next.wakeAt;
     return { ...change, record: { ...next, wakeAt } };
@@ -112,16 +110,22 @@ function decideOne(
   }
 }
 
+/** After an outage or a stall, the heartbeat of a worker that lists the schedule may only be late. */
+function isAbandoned(runtime: Runtime, { record, isInNoList }: ScheduleFacts): boolean {
+  const { lists, savers } = runtime.synced;
+  return !!isInNoList && !isRecovering(runtime) && !(savers.size > 0 && isListedIn(lists, record));
+}
+
 /** The event for a schedule that has begun to fall behind, or to have its runs replaced. */
-function troubleEvents(
+function paceEvents(
   before: ScheduleRecord,
   record: ScheduleRecord,
   at: Instant,
 ): readonly SchedulerEvent[] {
   const { pace = {} } = scheduleNotesOf(record);
-  const kind = pace.trouble?.kind;
-  if (kind === undefined || kind === scheduleNotesOf(before).pace?.trouble?.kind) return [];
-  const message = `${scheduleLabel(record)}: ${explainTrouble(pace)}`;
+  const kind = pace.condition?.kind;
+  if (kind === undefined || kind === scheduleNotesOf(before).pace?.condition?.kind) return [];
+  const message = `${scheduleLabel(record)}: ${explainPace(pace)}`;
   return [scheduleEvent(`schedule.${kind}`, record, { at, message })];
 }
 
@@ -133,12 +137,10 @@ function troubleEvents(
 function watchOverrun(
   { definitions, zones }: Runtime,
   { record, runs }: ScheduleFacts,
-  { evidence: { now, schedule } }: Decision,
+  now: Instant,
   events: SchedulerEvent[],
 ): ScheduleRecord {
-  const { concurrencyPolicy, suspended } = schedule.spec;
-  const isInTheWay = record.waitsForRun || (concurrencyPolicy === "Skip" && !suspended);
-  const overrun = definitions && isInTheWay ? blockingOverrun(record, runs, zones) : undefined;
+  const overrun = definitions && blockingOverrun(record, runs, zones);
   if (overrun === undefined || overrun.at > now) {
     const wakeAt = earliest([record.wakeAt, overrun?.at]);
     return { ...withScheduleNotes(record, { overrunId: undefined }), wakeAt };

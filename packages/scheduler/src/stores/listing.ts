@@ -89,8 +89,8 @@ export type ScheduleFilter = {
   readonly after?: ScheduleKey | undefined;
   /** Only schedules with a `problem` that keeps the scheduler from deciding their runs. */
   readonly hasProblem?: boolean | undefined;
-  /** Only schedules whose notes have a `trouble` or an `overrunId`. */
-  readonly isTroubled?: boolean | undefined;
+  /** Only schedules whose notes have a `condition` or an `overrunId`. */
+  readonly isLagging?: boolean | undefined;
   /** Only schedules that wait for the end of a run, and are decided again by this instant. */
   readonly waitingUntil?: Instant | undefined;
   /** If true, lists the removed schedules that are still stored, instead of the current ones. */

@@ -170,6 +170,11 @@ export interface WriteStore extends Store {
   ): Promise<{ readonly count: number; readonly nextAt?: Instant | undefined }>;
   /** The first `limit` blocked runs of each schedule, in the order of their turns. */
   blockedRuns(schedules: readonly ScheduleRecord[], limit: number): Promise<readonly JobRecord[]>;
+  /** The occurrences of each schedule's first `limit` blocked runs that nobody has requested. */
+  blockedOccurrences(
+    schedules: readonly ScheduleRecord[],
+    limit: number,
+  ): Promise<readonly { readonly scheduleUid: string; readonly at: Instant }[]>;
   /** The ledger's rows after each schedule's base, or after now if that is earlier. */
   ledgerAhead(schedules: readonly ScheduleRecord[]): Promise<readonly LedgerRecord[]>;
   /** The lists that the live workers have synced. */

@@ -5,14 +5,14 @@ import { waitUntil } from "../support/time.ts";
 import type { StoreAt } from "./flow.ts";
 
 const SERIAL = ["Forbid", "Replace", "Skip", "Queue", "Supersede"] as const;
-const TROUBLE = /^schedule\.(behind|blocked|replaced)/;
+const LAGGING = /^schedule\.(behind|blocked|replaced)/;
 const OWNER = { owner: "shop" };
 
 /** A schedule keeps up, or says that it does not, on every store. */
 export function keepingUpContract(name: string, storeAt: StoreAt): void {
   describe(`late and requested runs on ${name}`, () => order(storeAt));
   describe(`a backfill under Skip on ${name}`, () => backfills(storeAt));
-  describe(`a schedule that does not keep up on ${name}`, () => troubles(storeAt));
+  describe(`a schedule that does not keep up on ${name}`, () => lags(storeAt));
   describe(`held occurrences on ${name}`, () => held(storeAt));
   describe(`removals on ${name}`, () => removals(storeAt));
   describe(`a clock that was ahead on ${name}`, () => clocks(storeAt));
@@ -103,6 +103,16 @@ function backfills(storeAt: StoreAt): void {
     expect([started.length, started.filter(isBackfill).length]).toEqual([25 + count, count]);
   });
 
+  it("one slow run among the delayed ones skips only what comes due while it works", async () => {
+    const seconds = (id: string) => (isBackfill(id) ? 1_800 : id.endsWith("0910") ? 70 : 30);
+    const { apply, run, scheduler, started, get } = steppedWorld(storeAt, seconds);
+    await apply(EVERY_MINUTE);
+    await scheduler.backfill("s", { from: START - MINUTE, to: START });
+    await run(70 * MINUTE);
+    expect(started).toHaveLength(70);
+    expect(await get("attention")).toEqual([]);
+  });
+
   it("the held occurrences name it, and slow runs skip again after them", async () => {
     const { apply, run, scheduler, started, get } = steppedWorld(storeAt, () => 150);
     await apply(EVERY_MINUTE);
@@ -120,7 +130,7 @@ function backfills(storeAt: StoreAt): void {
   });
 }
 
-function troubles(storeAt: StoreAt): void {
+function lags(storeAt: StoreAt): void {
   it.each(["Forbid", "Queue"] as const)(
     "%s with slow runs is reported once, until it catches up",
     async (concurrencyPolicy) => {
@@ -128,12 +138,12 @@ function troubles(storeAt: StoreAt): void {
       const { apply, run, get, eventsOf } = steppedWorld(storeAt, () => seconds);
       await apply({ concurrencyPolicy });
       await run(80 * MINUTE);
-      expect(eventsOf(TROUBLE)).toMatchObject([{ type: "schedule.behind", schedule: "s" }]);
+      expect(eventsOf(LAGGING)).toMatchObject([{ type: "schedule.behind", schedule: "s" }]);
       const message = expect.stringContaining("later and later");
       expect(await get("attention")).toMatchObject([{ condition: "behind", count: 9, message }]);
       seconds = 0;
       await run(15 * MINUTE);
-      expect([await get("attention"), eventsOf(TROUBLE).length]).toEqual([[], 1]);
+      expect([await get("attention"), eventsOf(LAGGING).length]).toEqual([[], 1]);
     },
   );
 
@@ -142,31 +152,36 @@ function troubles(storeAt: StoreAt): void {
     await apply({ concurrencyPolicy: "Queue" });
     pass(300 * MINUTE);
     await run(30 * MINUTE);
-    expect([await get("attention"), eventsOf(TROUBLE)]).toEqual([[], []]);
+    expect([await get("attention"), eventsOf(LAGGING)]).toEqual([[], []]);
   });
 
   it.each(["Replace", "Supersede"] as const)(
     "%s is reported after three replaced runs in a row, until one finishes",
     async (concurrencyPolicy) => {
       const durations = [400, 400, 10, 400, 400, 400, 400, 10];
-      const { apply, run, get, eventsOf } = steppedWorld(storeAt, () => durations.shift() ?? 0);
+      const world = steppedWorld(storeAt, () => durations.shift() ?? 0);
+      const { apply, run, get, eventsOf, scheduler } = world;
       await apply({ concurrencyPolicy });
       await run(30 * MINUTE);
-      expect([await get("attention"), eventsOf(TROUBLE)]).toEqual([[], []]);
+      expect([await get("attention"), eventsOf(LAGGING)]).toEqual([[], []]);
       await run(5 * MINUTE);
       expect(await get("attention")).toMatchObject([{ condition: "replaced", schedule: "s" }]);
       await run(5 * MINUTE);
       expect(await get("attention")).toEqual([]);
-      expect(eventsOf(TROUBLE)).toMatchObject([{ type: "schedule.replaced" }]);
+      await scheduler.trigger("s");
+      expect(await get("attention")).toEqual([]);
+      expect(eventsOf(LAGGING)).toMatchObject([{ type: "schedule.replaced" }]);
     },
   );
 
   it("a run that makes Skip skip every occurrence is reported once", async () => {
     const { apply, run, get, eventsOf, scheduler } = steppedWorld(storeAt, () => 86_400);
     await apply({ concurrencyPolicy: "Skip" });
-    await run(60 * MINUTE);
+    await run(69 * MINUTE);
+    expect(eventsOf(LAGGING)).toEqual([]);
+    await run(20 * MINUTE);
     const jobId = "s-202703010905";
-    expect(eventsOf(TROUBLE)).toMatchObject([{ type: "schedule.blocked", jobId }]);
+    expect(eventsOf(LAGGING)).toMatchObject([{ type: "schedule.blocked", jobId }]);
     expect(await get("attention")).toMatchObject([{ condition: "blocked", jobId }]);
     await scheduler.cancel(jobId);
     await run(MINUTE);
@@ -175,6 +190,21 @@ function troubles(storeAt: StoreAt): void {
 }
 
 function held(storeAt: StoreAt): void {
+  it("none is held that a suspension has passed over, or will", async () => {
+    const { apply, pass, run, scheduler } = steppedWorld(storeAt, () => 86_400);
+    await apply({ concurrencyPolicy: "Forbid", suspended: true });
+    await run(60 * MINUTE);
+    expect(await scheduler.why("s")).not.toContain("held");
+    await scheduler.resume("s");
+    pass(15 * MINUTE);
+    await run();
+    await scheduler.suspend("s");
+    await run(60 * MINUTE);
+    await scheduler.resume("s");
+    await run();
+    expect(await scheduler.why("s")).toMatch(/^2 occurrences from \S+10:10Z to \S+10:15Z are held/);
+  });
+
   it.each(["Forbid", "Queue"] as const)(
     "%s names them and their run, also beyond its limit and while it is suspended",
     async (concurrencyPolicy) => {
@@ -286,6 +316,18 @@ function removals(storeAt: StoreAt): void {
       expect(await names()).toEqual(["old"]);
     },
   );
+
+  it("a worker whose heartbeat is late keeps what it has synced", async () => {
+    const { replica, list, names, pass } = replicasOf();
+    const [newer, older] = [replica(), replica()];
+    await newer.sync(list("added"), OWNER);
+    await newer.start();
+    await older.sync([], OWNER);
+    pass(5 * MINUTE);
+    await older.trigger("added");
+    await waitUntil(async () => (await older.runs())[0]?.status === "succeeded");
+    expect(await names()).toEqual(["added"]);
+  });
 
   it("a later `sync` that lists the schedule again withdraws its removal", async () => {
     const { replica, list, names } = replicasOf();

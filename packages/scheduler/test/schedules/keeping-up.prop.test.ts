@@ -1,7 +1,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { explainReason, type OutcomeReason } from "@mesh/concurrency";
+import type { Attention } from "@mesh/views";
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { createScheduler, type HandlerContext, type Scheduler } from "../../src/index.ts";
+import {
+  createScheduler,
+  type HandlerContext,
+  type Scheduler,
+  type SchedulerEvent,
+} from "../../src/index.ts";
 import { memoryStore } from "../support/internal-stores.ts";
 import { MINUTE, steppedWorld } from "../support/stepped-world.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
@@ -140,7 +147,13 @@ async function play(
   }
   await client.resume("s");
   await up();
-  await sleep(120_000);
+  const hasTurn = async (id: string) => (await client.whyJob(id))?.reason !== "ordered";
+  // The backlog of a scenario takes less time than this.
+  for (let minutes = 0; minutes < 60; minutes += 1) {
+    await sleep(MINUTE);
+    if ((await Promise.all(requested.map(hasTurn))).every(Boolean)) break;
+  }
+  await sleep(MINUTE);
   await down();
   const startOf = (id: string) => works.find(({ run }) => run === id)?.from ?? Infinity;
   return { works, uptimes, createdAts, requested, startOf };
@@ -181,40 +194,75 @@ describe.each(POLICIES)("under %s", { timeout }, (policy) => {
         const overtakers = later.filter(([other]) => startOf(other) < startOf(id));
         // These policies may stop a run between its turn and the next worker's start.
         const mayBeStopped = startOf(id) === Infinity && /Replace|Supersede/.test(policy);
-        if (!mayBeStopped) expect(overtakers, `the runs before ${id}`).toEqual([]);
+        if (mayBeStopped) continue;
+        expect(overtakers, `the runs before ${id}`).toEqual([]);
+        expect(startOf(id), `the start of ${id}`).toBeLessThan(Infinity);
       }
     });
     await fc.assert(law, settings);
   });
 });
 
-/** Each occurrence has a run, waits for a run that is unfinished, or was dropped and has no run. */
+/** Each occurrence has a run, waits for a run that is unfinished, or has a reason for having none. */
 async function checkWhy(client: Scheduler, state: { occurrences: number[]; isUp: boolean }) {
-  const [{ spec }] = (await client.schedules()) as unknown as [{ spec: { suspended?: boolean } }];
+  const isSuspended = (await client.schedules())[0]?.spec.suspended;
   for (const at of state.occurrences) {
     const askedAt = Date.now();
     const why = await client.why("s", { at });
     const rows = await client.runs({ schedule: "s", since: at, until: at });
     const row = rows.find(({ origin }) => origin === "schedule");
-    const named = [...why.matchAll(/[( ](s-[\w-]+)/g)].map(([, id = ""]) => id);
-    if (row && row.decidedAt.getTime() < askedAt) {
-      expect(why).toMatch(row.jobId ?? /skipped, because|superseded, because|suspended/);
-      const holder = /(?:its turn after|is active \()\s?(s-[\w-]+)/.exec(why)?.[1];
-      if (/its turn after|is active/.test(why)) expect(holder, why).toBeDefined();
-    } else if (/held, still due/.test(why) && !spec.suspended) {
-      const jobs = await Promise.all(named.map((id) => client.job(id)));
-      expect(jobs.filter(Boolean), why).not.toEqual([]);
-    } else if (!row) {
+    const holder = /(?:its turn after |(?:is active|runs first) \()(s-[\w-]+)/.exec(why)?.[1];
+    if (row && row.decidedAt.getTime() >= askedAt) continue;
+    if (row) expect(why).toContain(row.jobId ?? explainReason(row.reason as OutcomeReason));
+    if (row?.reason === "activeRun") expect(holder, why).toBeDefined();
+    else if (/waits for its turn/.test(why) || (/held, still due/.test(why) && !isSuspended)) {
+      // A run that has ended still counts until a decision, and one that is stopping has ended.
+      const { endedAt = new Date() } = (await client.job(holder as string)) ?? {};
+      if (state.isUp) expect(Number(endedAt), why).toBeGreaterThan(askedAt - SLACK_MS);
+    } else if (row === undefined && isSuspended) expect(why).toContain("is suspended");
+    else if (row === undefined) {
       const isPending = !state.isUp || at > askedAt - SLACK_MS;
-      const pending = isPending ? "|about to be decided|an older occurrence runs first" : "";
-      expect(why).toMatch(new RegExp(`suspended|superseded, because|skipped, because${pending}`));
+      expect(why).toMatch(isPending ? /about to be decided|superseded, b/ : /superseded, because/);
     }
   }
 }
 
+it("Allow needs attention if a limit makes its runs start later and later", {
+  timeout,
+}, async () => {
+  const law = fc.property(fc.constantFrom(2, 8, 14, 30), async (seconds) => {
+    const types: string[] = [];
+    const run = { concurrency: 1, handler: () => sleep(seconds * 1000) };
+    const onEvent = ({ type }: SchedulerEvent) => void types.push(type);
+    const scheduler = createScheduler({ store: memoryStore(Date.now), work: { run }, onEvent });
+    await scheduler.apply({ name: "s", everySeconds: 10, jobTemplate: { work: "run" } });
+    await scheduler.start();
+    await sleep(5 * MINUTE);
+    await scheduler.stop({ drainSeconds: 60 });
+    const reports = types.filter((type) => type.startsWith("schedule."));
+    expect(reports).toEqual(seconds > 10 ? ["schedule.behind"] : []);
+  });
+  await fc.assert(law, settings);
+});
+
+it("Allow needs attention if each `runDue` starts fewer runs than are due", {
+  timeout,
+}, async () => {
+  const types: string[] = [];
+  const onEvent = ({ type }: SchedulerEvent) => void types.push(type);
+  const work = { run: () => sleep(4_000) };
+  const scheduler = createScheduler({ store: memoryStore(Date.now), work, onEvent });
+  await scheduler.apply({ name: "s", schedule: "* * * * *", jobTemplate: { work: "run" } });
+  for (let calls = 0; calls < 6; calls += 1) {
+    await sleep(5 * MINUTE);
+    await scheduler.runDue({ maxSeconds: 10 });
+  }
+  expect(types.filter((type) => type.startsWith("schedule."))).toEqual(["schedule.behind"]);
+});
+
 describe.each(["Forbid", "Queue", "Replace", "Supersede"] as const)("%s", { timeout }, (policy) => {
-  /** Runs a schedule with an interval of 300 s. Returns its troubles as events and as listed. */
-  async function troublesOf(seconds: readonly number[], outageMinutes: number) {
+  /** Runs a schedule with an interval of 300 s. Returns its events, and what needed attention. */
+  async function reportsOf(seconds: readonly number[], outageMinutes: number) {
     const world = steppedWorld(
       memoryStore,
       () => seconds[world.started.length % seconds.length] ?? 0,
@@ -224,7 +272,8 @@ describe.each(["Forbid", "Queue", "Replace", "Supersede"] as const)("%s", { time
     const listed = [];
     for (let count = 0; count < 6; count += 1) {
       await world.run(30 * MINUTE);
-      listed.push(...(await world.get("attention")).flatMap(Object.values));
+      const items = (await world.get("attention")) as Attention[];
+      listed.push(...items.map(({ kind, condition = kind }) => condition));
     }
     return { events: world.eventsOf(/^schedule\./), listed };
   }
@@ -235,7 +284,7 @@ describe.each(["Forbid", "Queue", "Replace", "Supersede"] as const)("%s", { time
 
   it("needs attention if its runs take longer than its interval", async () => {
     const law = fc.property(durations(400, 1_000), outages, async (seconds, outage) => {
-      const { events, listed } = await troublesOf(seconds, outage);
+      const { events, listed } = await reportsOf(seconds, outage);
       const condition = policy === "Forbid" || policy === "Queue" ? "behind" : "replaced";
       expect(events).toMatchObject([{ type: `schedule.${condition}` }]);
       expect(listed).toContain(condition);
@@ -245,7 +294,7 @@ describe.each(["Forbid", "Queue", "Replace", "Supersede"] as const)("%s", { time
 
   it("needs none if they are shorter, also after an outage", async () => {
     const law = fc.property(durations(0, 290), outages, async (seconds, outage) => {
-      expect(await troublesOf(seconds, outage)).toEqual({ events: [], listed: [] });
+      expect(await reportsOf(seconds, outage)).toEqual({ events: [], listed: [] });
     });
     await fc.assert(law, fewer);
   });

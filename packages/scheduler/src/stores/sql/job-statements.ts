@@ -214,12 +214,16 @@ export function jobStatements(dialect: SqlDialect) {
       where uid in (select i."uid" from ${rows(SCHEDULE_KEY)} i)
       order by uid ${rowLock("for key share")}`,
 
-    /** Wakes the schedules in $1 that wait for the end of a run, by making them due at $2 (now). */
+    /**
+     * Makes due at $2 (now) the schedules in $1 that wait for the end of a run, or that need attention
+     * and may no longer do so after it.
+     */
     wakeSchedules: `update ${table("schedules")}
       set wake_at = $2, waits_for_run = false
       where uid in (
         select uid from ${table("schedules")}
-        where waits_for_run and uid in (select i."uid" from ${rows(SCHEDULE_KEY)} i)
+        where (waits_for_run or notes like '%"condition"%')
+          and uid in (select i."uid" from ${rows(SCHEDULE_KEY)} i)
         ${rowLock("for no key update skip locked")})
       ${returningChanged("uid")}`,
   };

@@ -195,8 +195,8 @@ export function listStatements({ table, rows, forEachRow, outcomeHold }: SqlDial
 // `listSchedules` and `listRuns` omit the filters that are not given. With `$1 is null or …`
 // instead, a prepared statement could not use the filter's index.
 
-const IS_TROUBLED = `s.notes is not null
-  and (s.notes like '%"trouble"%' or s.notes like '%"overrunId"%')`;
+const IS_LAGGING = `s.notes is not null
+  and (s.notes like '%"condition"%' or s.notes like '%"overrunId"%')`;
 
 function listSchedules({ table, among }: SqlDialect, filter: ScheduleFilter): Statement {
   const { namespace, name, declaredName, isRemoved } = filter;
@@ -220,7 +220,7 @@ function listSchedules({ table, among }: SqlDialect, filter: ScheduleFilter): St
       ];
   const state = isRemoved ? "s.deleted_at is not null" : "s.deleted_at is null";
   const problem = filter.hasProblem ? " and s.problem is not null" : "";
-  const conditions = where(`${state}${problem}${filter.isTroubled ? ` and ${IS_TROUBLED}` : ""}`, [
+  const conditions = where(`${state}${problem}${filter.isLagging ? ` and ${IS_LAGGING}` : ""}`, [
     ["s.uid = ?", filter.uid],
     ["s.waits_for_run and s.wake_at <= ?", filter.waitingUntil],
     ...ofNames,

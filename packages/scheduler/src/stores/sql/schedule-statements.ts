@@ -115,6 +115,17 @@ function readStatements(dialect: SqlDialect) {
     )} j
       ${INDEX_ORDER}`,
 
+    /** Lists the facts of the first $2 blocked runs of each schedule in $1 that nobody requested. */
+    listBlockedOccurrences: `select j.* from ${forEachRow(
+      SCHEDULE_KEY,
+      `select schedule_uid, run from ${jobs} j ${indexedBy("jobs_blocked_runs")}
+        where schedule_uid = i."uid" and due_at is null and worker is null and status = 'pending'
+          and ${RUN_RANK} = 0 and run like '{"origin":"schedule"%'
+        order by created_at, ${seq}
+        limit $2`,
+    )} j
+      ${INDEX_ORDER}`,
+
     /** Lists the occurrences of the schedule $1, from $2 to $3, that have a run. */
     listRunTimes: `select last_at as at from ${ledger}
       where schedule_uid = $1 and last_at between $2 and $3 and outcome = 'create'`,
@@ -195,6 +206,15 @@ function writeStatements({ table, rows, updateFrom, rowLock, withRelease }: SqlD
         where notes is not null and notes like '%"isUnlisted"%' and deleted_at is null
         ${rowLock("for no key update skip locked")})
       returning uid`,
+
+    /** Makes due at $2 the schedules that wait for a run of the removed ones in $1. */
+    wakeSuccessors: `update ${schedules} set wake_at = $2
+      where uid in (
+        select s.uid from ${rows(SCHEDULE_KEY)} i
+        join ${schedules} p on p.uid = i."uid"
+        join ${schedules} s on s.namespace = p.namespace and s.name = p.name
+        where s.deleted_at is null and s.waits_for_run
+        ${rowLock("for no key update of s skip locked")})`,
 
     deleteSchedules: `delete from ${schedules}
       where uid in (select i."uid" from ${rows(SCHEDULE_KEY)} i)`,

@@ -72,11 +72,26 @@ export function scheduleMethods(database: SqlDatabase, driver: JobDriver) {
           cleanup,
           notifications: [],
         });
+        const items = changes.flatMap((one) => (one.wakesSuccessor ? { uid: one.record.uid } : []));
+        if (items.length > 0)
+          await send(sql.wakeSuccessors, [{ columns: SCHEDULE_KEY, items }, now()]);
         return facts.length;
       });
       return { count, nextAt: firstInstant(await exec(sql.getNextWake, [])) };
     },
     blockedRuns: (schedules, limit) => loadBlockedRuns(exec, sql, schedules, limit),
+    async blockedOccurrences(schedules, limit) {
+      const items = withBlockedRuns(schedules);
+      if (items.length === 0) return [];
+      const rows = await exec(sql.listBlockedOccurrences, [
+        { columns: SCHEDULE_KEY, items },
+        limit,
+      ]);
+      return rows.map(({ schedule_uid: scheduleUid, run }) => ({
+        scheduleUid: scheduleUid as string,
+        at: JSON.parse(run as string).scheduledAt,
+      }));
+    },
     ledgerAhead: (schedules) => loadLedgerAhead(exec, sql, schedules, now()),
     syncedLists: () => loadSyncedLists(exec, sql, now()),
     async wakeUnlisted() {
@@ -291,7 +306,7 @@ async function loadFacts(
       withChildren: own.filter((row) => row.has_children).map((row) => row.run_id as string),
       ahead: decided.filter(({ scheduleUid }) => scheduleUid === uid),
       ...(rows[i]?.hasSuccessor ? { hasSuccessor: true } : {}),
-      ...(isUnlisted(record) && !isListedIn(lists, record) && { isAbandoned: true }),
+      ...(isUnlisted(record) && !isListedIn(lists, record) && { isInNoList: true }),
     };
   });
 }
@@ -317,6 +332,9 @@ async function loadSyncedLists(
   return (await exec(sql.listSyncedLists, [now])).flatMap(({ lists }) => JSON.parse(`${lists}`));
 }
 
+const withBlockedRuns = (schedules: readonly ScheduleRecord[]): readonly object[] =>
+  schedules.flatMap(({ uid, blockedBy }) => (blockedBy ? { uid } : []));
+
 /** The first `limit` blocked runs of each schedule. Schedules without any cost no statement. */
 async function loadBlockedRuns(
   exec: Exec,
@@ -324,7 +342,7 @@ async function loadBlockedRuns(
   schedules: readonly ScheduleRecord[],
   limit: number,
 ): Promise<readonly JobRecord[]> {
-  const items = schedules.flatMap(({ uid, blockedBy }) => (blockedBy ? { uid } : []));
+  const items = withBlockedRuns(schedules);
   if (items.length === 0) return [];
   return (await exec(sql.listBlockedRuns, [{ columns: SCHEDULE_KEY, items }, limit])).map(jobOf);
 }
