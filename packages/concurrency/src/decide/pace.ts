@@ -98,7 +98,7 @@ function nextDelay(
   return { by, until: now + nextAt - occurrenceAt };
 }
 
-/** The count restarts when a run ends by itself. `Supersede` awaits the end of one that it stops. */
+/** The count restarts when a run ends by itself, and not because `Supersede` has stopped it. */
 function countReplaced({ replaced = 0, isWaiting }: Pace, decision: Decision): number {
   const { stopRunIds, outcomes, evidence } = decision;
   if (stopRunIds.length > 0) return replaced + 1;

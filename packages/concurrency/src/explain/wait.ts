@@ -1,5 +1,6 @@
 import { checkList, checkObject, checkString, checkTimes, type Instant } from "@mesh/input";
 import type { ConcurrencyPolicy } from "../model/spec.ts";
+import { MINUTE } from "../model/window.ts";
 import { formatDuration, formatUtc, LATE_MS } from "./time.ts";
 
 /** A run with the instants that say whether it waited for something. */
@@ -65,7 +66,7 @@ function explainHold(
   const holds = delayedBy !== undefined || ["Forbid", "Queue", "Supersede"].includes(policy);
   const last = holds ? lastToEnd(others, dueAt + 1, createdAt) : undefined;
   const causes = [
-    ...(pause !== undefined && pause.since <= dueAt && isIn(pause.until)
+    ...(pause !== undefined && pause.since < createdAt && isIn(pause.until)
       ? [`all schedules were paused until ${secondOf(pause.until)}`]
       : []),
     ...(last === undefined
@@ -75,7 +76,9 @@ function explainHold(
   ];
   const later = `${formatDuration(createdAt - dueAt)} later`;
   if (causes.length === 0) return `${later}, as nothing decided it before`;
-  return `${later}, because ${causes.join(", and ")}`;
+  const freeAt = Math.max(last?.endedAt ?? dueAt, pause && isIn(pause.until) ? pause.until : dueAt);
+  const rest = createdAt - freeAt < MINUTE ? [] : ["it was then suspended, or no scheduler ran"];
+  return `${later}, because ${[...causes, ...rest].join(", and ")}`;
 }
 
 /** Of the runs that ended between two instants, both included, the one that ended last. */

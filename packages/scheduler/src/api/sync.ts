@@ -3,7 +3,7 @@ import { type Diagnostic, quote } from "@mesh/input";
 import { typeError } from "../errors/errors.ts";
 import { checkStoredInput } from "../jobs/input-checks.ts";
 import type { ScheduleFacts } from "../model/records.ts";
-import type { SyncedList } from "../model/schedule.ts";
+import { latestByName, type SyncedList } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { CronJobInput, PreparedSchedule } from "../schedules/edit.ts";
 import {
@@ -12,7 +12,7 @@ import {
   refreshDefaultsFor,
   warningsOf,
 } from "../schedules/edit.ts";
-import { latestByName, planRemovals, planStep, type Step } from "../schedules/owners.ts";
+import { planRemovals, planStep, type Step } from "../schedules/owners.ts";
 import { removalEvent } from "../schedules/removal.ts";
 import { namespaceOf } from "../validation/input.ts";
 import { checkCallOptions, type InNamespace } from "./arguments.ts";
@@ -160,6 +160,7 @@ async function whileListed<T>(
   };
   try {
     replace([{ ...scope, by: synced.id }]);
+    synced.isUnguarded = synced.savers.size === 0;
     await Promise.all(synced.savers.values().map((save) => save()));
     return await edit();
   } catch (error) {

@@ -14,6 +14,7 @@ const MAX_BLOCKED = 1_000;
 export async function findHeld(
   { store, zones }: Runtime,
   schedules: readonly ScheduleRecord[],
+  { areAllPaused = false } = {},
 ): Promise<readonly (Held | undefined)[]> {
   const found = await store.blockedOccurrences(schedules, MAX_BLOCKED + 1);
   const blockedOf = Map.groupBy(found, ({ scheduleUid }) => scheduleUid);
@@ -21,7 +22,8 @@ export async function findHeld(
   return schedules.map((record) => {
     const state = readableState(record.state);
     // Otherwise an occurrence that is due is about to be decided, or overdue.
-    const holds = record.waitsForRun || record.blockedBy !== undefined || state?.spec.suspended;
+    const isPaused = areAllPaused || state?.spec.suspended;
+    const holds = record.waitsForRun || record.blockedBy !== undefined || isPaused;
     if (state === undefined || !holds) return undefined;
     const blocked = (blockedOf.get(record.uid) ?? []).map(({ at }) => at);
     return unlessInvalid(() => heldOccurrences(state, { now, blocked, limit: MAX_BLOCKED, zones }));
@@ -33,7 +35,8 @@ export async function waitingOf(
   runtime: Runtime,
   record: ScheduleRecord,
 ): Promise<{ readonly held?: Held | undefined; readonly runId?: string | undefined }> {
-  const [held] = await findHeld(runtime, [record]);
+  const areAllPaused = (await runtime.store.pause()) !== undefined;
+  const [held] = await findHeld(runtime, [record], { areAllPaused });
   const runId = held || record.waitsForRun ? await awaitedRunOf(runtime, record) : undefined;
   return { runId, held: held && { ...held, ...(runId && { runId }) } };
 }

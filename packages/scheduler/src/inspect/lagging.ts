@@ -46,8 +46,9 @@ function lagOf(
   schedule: ScheduleRecord,
   runs: readonly JobRecord[],
 ): LaggingSchedule | undefined {
-  const overrun = blockingOverrun(schedule, runs, zones);
-  if (overrun !== undefined && overrun.at <= store.now()) {
+  const now = store.now();
+  const overrun = blockingOverrun(schedule, runs, { zones, now });
+  if (overrun !== undefined && overrun.at <= now) {
     const { at: since, runId } = overrun;
     return { schedule, condition: "blocked", since, message: describeOverrun(overrun), runId };
   }

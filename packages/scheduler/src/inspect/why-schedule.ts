@@ -89,6 +89,9 @@ export async function whyFacts(
     ...(run?.row.jobId === undefined ? [] : [explainRun(runtime, run, works)]),
     ...requested,
   ]);
+  const isEarlier = run === undefined && minute <= stateOf(record).createdAt;
+  const ofRemoved = isEarlier ? await explainRemoved(runtime, record, at) : undefined;
+  if (ofRemoved !== undefined) return [...ofRemoved, ...runs];
   if (isOverdue) return [`${utc(minute)}: it is overdue, because ${OVERDUE_REASON}`, ...runs];
   return [
     isForgotten || sentence === undefined
@@ -96,6 +99,25 @@ export async function whyFacts(
       : [sentence, wait].filter(Boolean).join("; "),
     ...runs,
   ];
+}
+
+/** The most removed schedules of one name that are searched for an occurrence. */
+const MAX_REMOVED = 10;
+
+/** What became of an occurrence under a removed schedule with the same name, if one has it. */
+async function explainRemoved(
+  runtime: Runtime,
+  { namespace, name }: ScheduleRecord,
+  at: Instant,
+): Promise<readonly string[] | undefined> {
+  const filter = { namespace, name, isRemoved: true, limit: MAX_REMOVED };
+  for (const removed of await runtime.store.listSchedules(filter)) {
+    const { minute, run } = await rowsAt(runtime, removed, at);
+    if (run === undefined) continue;
+    const fact = `${explainRow(run, minute, removed)}, before the schedule was removed`;
+    return run.row.jobId === undefined ? [fact] : [fact, await explainRun(runtime, run)];
+  }
+  return undefined;
 }
 
 /** The occurrence that `at` refers to, its ledger row, and the rows of runs requested for it. */
@@ -112,19 +134,23 @@ async function rowsAt({ store, zones }: Runtime, record: ScheduleRecord, at: Ins
   // An interval can enclose other rows, such as an excluded date: the innermost ends first.
   const run = decided.find(({ row }) => row.firstAt <= minute && minute <= row.lastAt);
   const isRelated = ({ row }: ListedRun) =>
-    !mayHaveSeconds(spec) || row.lastAt === minute || row.origin.startsWith("trigger:");
+    !mayHaveSeconds(spec) ||
+    row.lastAt === minute ||
+    (row.origin.startsWith("trigger:") &&
+      resolveOccurrence(spec, row.lastAt, { zones }) === minute);
   return { minute, run, others: rows.filter((one) => !decided.includes(one) && isRelated(one)) };
 }
 
 /**
  * Whether an unstored decision settles this minute, or holds it for a run that it creates. What it
- * drops behind a run is stored late, and so counts as decided.
+ * merges behind a run is stored late, and so counts as decided.
  */
 function awaitsDecision(decision: Decision, minute: Instant, record: ScheduleRecord): boolean {
   const { outcomes, evidence } = decision;
   const { due, truncated, active, now, offsetMs = 0 } = evidence;
   const createsRun = outcomes.some(({ outcome }) => outcome === "create");
-  if (!createsRun && record.waitsForRun && active.length > 0) return false;
+  const isCertain = !createsRun && outcomes.every(({ outcome }) => outcome !== "skip");
+  if (isCertain && record.waitsForRun && active.length > 0) return false;
   const isBeyondLimit = truncated && minute > (due.at(-1) as Instant) && minute + offsetMs <= now;
   if (isBeyondLimit) return createsRun;
   return outcomes.some((one) => {

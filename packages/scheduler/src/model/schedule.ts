@@ -103,6 +103,17 @@ export const runKeysOf = ({
 }: Pick<ScheduleRecord, "namespace" | "runs">): readonly JobKey[] =>
   (JSON.parse(runs) as readonly string[]).map((id) => ({ namespace, id }));
 
+/** The last holder of each name, which may be a removed schedule. */
+export function latestByName(stored: readonly ScheduleFacts[]): ReadonlyMap<string, ScheduleFacts> {
+  const oldestFirst = stored.toSorted((a, b) => compareAge(a.record, b.record));
+  return new Map(oldestFirst.map((facts) => [facts.record.name, facts]));
+}
+
+/** Only the last holder of a name may continue: an earlier checkpoint would repeat its runs. */
+function compareAge(a: ScheduleRecord, b: ScheduleRecord): number {
+  return (a.deletedAt ?? Infinity) - (b.deletedAt ?? Infinity) || a.baseAt - b.baseAt;
+}
+
 /** Adds the run ids that other Jobs already use; undefined if there are none. */
 export function withNames(
   facts: readonly ScheduleFacts[],

@@ -68,6 +68,8 @@ export interface OwnLists {
   /** The `by` of its lists. */
   readonly id: string;
   lists: readonly SyncedList[];
+  /** No worker has kept the lists for a while, so another `sync` may have removed from them. */
+  isUnguarded?: boolean;
   /** For each listed worker, by its id: stores its heartbeat, and with it the lists. */
   readonly savers: Map<string, () => Promise<unknown>>;
 }

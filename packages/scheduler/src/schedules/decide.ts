@@ -121,7 +121,7 @@ export function decideFacts(
 const occurrenceOf = (run: JobRecord | undefined): Instant | undefined =>
   run && !isRequestedRun(run) ? factsOf(run).scheduledAt : undefined;
 
-/** The `queue` of `nextPace`. A run with a history has started before, at a time that is not read. */
+/** The `queue` of `nextPace`. It leaves out the runs that have waited or failed. */
 function queueOf(runs: readonly JobRecord[]): { readonly lagMs?: number | undefined } | undefined {
   const onTime = runs.filter((run) => !isRequestedRun(run) && !isCatchUp(run));
   if (!onTime.some(isQueued)) return undefined;

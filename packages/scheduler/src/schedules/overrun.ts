@@ -23,11 +23,11 @@ export function overrunOf(
   schedule: Pick<ScheduleRecord, "state" | "blockedBy">,
   run: JobRecord,
   zones: ZoneSource | undefined,
-  { isSkipping = false } = {},
+  { isSkipping = false, now = -Infinity } = {},
 ): Overrun | undefined {
   try {
     const state = readJob(run);
-    const { snoozedAt, updatedAt } = currentTask(state);
+    const { snoozedAt, updatedAt, notBefore = Infinity } = currentTask(state);
     // An attempt that has begun to wait has no start time, so its turn stands in for that.
     const turnAt = snoozedAt && (state.job.budget?.startedAt ?? state.job.createdAt);
     const assignedAt = run.worker === undefined ? undefined : updatedAt;
@@ -40,7 +40,10 @@ export function overrunOf(
         : (turnAt ?? startsOf(state).firstAt ?? assignedAt);
     if (startedAt === undefined) return undefined;
     const deadlineAt = stopTimeOf(state);
-    const at = overrunAt(parsed, { startedAt, deadlineAt, isAwaited, isSkipping, zones });
+    // With `now`, the time from the end of its last wait to the next worker does not count.
+    const pausedMs = Math.max(0, Math.min(run.claimedAt ?? now, now) - notBefore);
+    const options = { deadlineAt, isAwaited, isSkipping, zones };
+    const at = overrunAt(parsed, { ...options, startedAt: startedAt + pausedMs });
     return at === undefined ? undefined : { runId: run.id, startedAt, at };
   } catch {
     return undefined;
@@ -51,14 +54,14 @@ export function overrunOf(
 export function blockingOverrun(
   schedule: ScheduleRecord,
   runs: readonly JobRecord[],
-  zones: ZoneSource | undefined,
+  { zones, now }: { readonly zones: ZoneSource | undefined; readonly now: Instant },
 ): Overrun | undefined {
   const run = runs.find((one) => isActive(one) && (schedule.blockedBy ?? one.id) === one.id);
   if (run === undefined) return undefined;
-  if (schedule.waitsForRun) return overrunOf(schedule, run, zones);
+  if (schedule.waitsForRun) return overrunOf(schedule, run, zones, { now });
   const { spec } = JSON.parse(schedule.state) as ScheduleState;
   const isSkipping = spec.concurrencyPolicy === "Skip" && !spec.suspended;
-  return isSkipping ? overrunOf(schedule, run, zones, { isSkipping }) : undefined;
+  return isSkipping ? overrunOf(schedule, run, zones, { isSkipping, now }) : undefined;
 }
 
 export const describeOverrun = ({ runId, startedAt }: Overrun): string =>

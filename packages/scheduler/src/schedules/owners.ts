@@ -2,9 +2,10 @@
 
 import { quote } from "@mesh/input";
 import { typeError } from "../errors/errors.ts";
-import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/records.ts";
+import type { ScheduleChange, ScheduleFacts } from "../model/records.ts";
 import {
   isListedIn,
+  latestByName,
   type SyncedList,
   scheduleLabel,
   scheduleNotesOf,
@@ -57,12 +58,6 @@ export async function pruneOwned(
   return removals.map(({ record }) => record.name).sort();
 }
 
-/** The last holder of each name, which may be a removed schedule. */
-export function latestByName(stored: readonly ScheduleFacts[]): ReadonlyMap<string, ScheduleFacts> {
-  const oldestFirst = stored.toSorted((a, b) => compareAge(a.record, b.record));
-  return new Map(oldestFirst.map((facts) => [facts.record.name, facts]));
-}
-
 /**
  * A removal keeps the owner, so that `planStep` can restore the schedule. One that is in a list of
  * `others` is only marked, and its decisions remove it once no live worker lists it.
@@ -86,11 +81,6 @@ export function planRemovals(
 export interface Step extends Omit<PlannedEdit, "outcome"> {
   readonly schedule: PreparedSchedule;
   readonly outcome: PlannedEdit["outcome"] | "restored";
-}
-
-/** Only the last holder of a name may continue: an earlier checkpoint would repeat its runs. */
-function compareAge(a: ScheduleRecord, b: ScheduleRecord): number {
-  return (a.deletedAt ?? Infinity) - (b.deletedAt ?? Infinity) || a.baseAt - b.baseAt;
 }
 
 /** Creates, updates, adopts or restores a schedule. Throws if it has another owner. */

@@ -97,8 +97,13 @@ function decideOne(
     if (decided.aheadUntil) events.push(clockEvent(record, decision, decided.aheadUntil));
     events.push(...paceEvents(record, change.record, now));
     const next = watchOverrun(runtime, { ...facts, record: change.record }, now, events);
-    // A worker that dies wakes nothing.
-    const wakeAt = isUnlisted ? Math.min(next.wakeAt ?? Infinity, now + RECHECK_MS) : next.wakeAt;
+    // A worker that dies wakes nothing, and nor does a delayed run that becomes too slow.
+    const slowAt = (scheduleNotesOf(next).pace?.delay?.until ?? -Infinity) + 1;
+    const wakeAt = earliest([
+      next.wakeAt,
+      isUnlisted && now + RECHECK_MS,
+      next.waitsForRun && slowAt > now ? slowAt : undefined,
+    ]);
     return { ...change, record: { ...next, wakeAt } };
   } catch (error) {
     const problem = String((error as Error).message).replaceAll(/\s*\n\s*/g, "; ");
@@ -110,7 +115,7 @@ function decideOne(
   }
 }
 
-/** After an outage or a stall, the heartbeat of a worker that lists the schedule may only be late. */
+/** After an outage or a stall, the heartbeat of a worker that lists it may only be late. */
 function isAbandoned(runtime: Runtime, { record, isInNoList }: ScheduleFacts): boolean {
   const { lists, savers } = runtime.synced;
   return !!isInNoList && !isRecovering(runtime) && !(savers.size > 0 && isListedIn(lists, record));
@@ -140,7 +145,7 @@ function watchOverrun(
   now: Instant,
   events: SchedulerEvent[],
 ): ScheduleRecord {
-  const overrun = definitions && blockingOverrun(record, runs, zones);
+  const overrun = definitions && blockingOverrun(record, runs, { zones, now });
   if (overrun === undefined || overrun.at > now) {
     const wakeAt = earliest([record.wakeAt, overrun?.at]);
     return { ...withScheduleNotes(record, { overrunId: undefined }), wakeAt };

@@ -3,6 +3,7 @@ import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
 import { decideOwnership } from "../handlers/declarations.ts";
 import { catchUpWithDefinitions } from "../jobs/late-defaults.ts";
+import { restoreListed } from "../jobs/listed-schedules.ts";
 import type { OwnedNames, WorkerRuntime } from "../runtime/context.ts";
 import type { WorkerState } from "./state.ts";
 
@@ -34,6 +35,7 @@ export function presenceOf(runtime: WorkerRuntime, worker: Listed): Presence {
     await saveListing(runtime, worker, now(), validMs);
     if (prunes) await store.flow.prune();
   };
+  let expiresAt = Infinity;
   const leave = async (): Promise<void> => {
     synced.savers.delete(worker.id);
     await save(-worker.leaseMs);
@@ -43,6 +45,10 @@ export function presenceOf(runtime: WorkerRuntime, worker: Listed): Presence {
     async beat(leaseMs = worker.leaseMs, prunes = true) {
       synced.savers.set(worker.id, () => save(leaseMs, false));
       await save(leaseMs, prunes);
+      synced.isUnguarded ||= expiresAt <= now();
+      expiresAt = now() + leaseMs;
+      if (synced.isUnguarded) await restoreListed(runtime);
+      synced.isUnguarded = false;
       return now() + worker.leaseMs / 3;
     },
     leave: () => leave().catch(() => undefined),

@@ -147,6 +147,18 @@ function lags(storeAt: StoreAt): void {
     },
   );
 
+  it.each(["Forbid", "Skip"] as const)(
+    "%s reports no run that an outage has stopped",
+    async (policy) => {
+      const { apply, pass, run, eventsOf, started } = steppedWorld(storeAt, () => 60);
+      await apply({ concurrencyPolicy: policy });
+      await run(5 * MINUTE);
+      pass(120 * MINUTE);
+      await run(5 * MINUTE);
+      expect([started.length > 1, eventsOf(LAGGING)]).toEqual([true, []]);
+    },
+  );
+
   it("a schedule that catches up after an outage needs no attention", async () => {
     const { apply, pass, run, get, eventsOf } = steppedWorld(storeAt, () => 200);
     await apply({ concurrencyPolicy: "Queue" });
@@ -190,6 +202,30 @@ function lags(storeAt: StoreAt): void {
 }
 
 function held(storeAt: StoreAt): void {
+  it("those of a suspension of all schedules are held, and their runs name it", async () => {
+    const { apply, run, pass, scheduler } = steppedWorld(storeAt, () => 400);
+    await apply({ concurrencyPolicy: "Queue" });
+    await run(10 * MINUTE);
+    await scheduler.suspendAll();
+    pass(10 * MINUTE);
+    await scheduler.runDue();
+    expect(await scheduler.why("s")).toContain("3 occurrences from 2027-03-01T09:10Z");
+    pass(10 * MINUTE);
+    await scheduler.resumeAll();
+    await run();
+    const why = await scheduler.why("s", { at: "2027-03-01T09:10Z" });
+    expect(why).toContain("all schedules were paused until 2027-03-01T09:30:30Z");
+  });
+
+  it("a trigger belongs to one occurrence of an interval", async () => {
+    const { apply, run, scheduler } = steppedWorld(storeAt);
+    await apply({ schedule: undefined, everySeconds: 10 });
+    await run(21_000);
+    const id = await scheduler.trigger("s");
+    expect(await scheduler.why("s", { at: START + 20_000 })).toContain(id);
+    expect(await scheduler.why("s", { at: START + 10_000 })).not.toContain(id);
+  });
+
   it("none is held that a suspension has passed over, or will", async () => {
     const { apply, pass, run, scheduler } = steppedWorld(storeAt, () => 86_400);
     await apply({ concurrencyPolicy: "Forbid", suspended: true });
@@ -249,6 +285,9 @@ function removals(storeAt: StoreAt): void {
       // The old run ends at 09:06:40, between two rechecks of the new schedule.
       await run(Date.parse("2027-03-01T09:06:40Z") - now());
       expect(started).toEqual(["s-202703010905", id]);
+      expect(await scheduler.why("s", { at: "2027-03-01T09:05Z" })).toContain(
+        "created s-202703010905",
+      );
     },
   );
 
@@ -327,6 +366,16 @@ function removals(storeAt: StoreAt): void {
     await older.trigger("added");
     await waitUntil(async () => (await older.runs())[0]?.status === "succeeded");
     expect(await names()).toEqual(["added"]);
+  });
+
+  it("a worker that starts restores what an old list has removed since its `sync`", async () => {
+    const { replica, list, names } = replicasOf();
+    const [newer, older] = [replica(), replica()];
+    await newer.sync(list("old", "added"), OWNER);
+    expect(await older.sync(list("old"), OWNER)).toMatchObject({ removed: 1 });
+    await newer.start();
+    await older.runDue();
+    expect(await names()).toEqual(["added", "old"]);
   });
 
   it("a later `sync` that lists the schedule again withdraws its removal", async () => {

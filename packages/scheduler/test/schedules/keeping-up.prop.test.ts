@@ -147,7 +147,9 @@ async function play(
   }
   await client.resume("s");
   await up();
-  const hasTurn = async (id: string) => (await client.whyJob(id))?.reason !== "ordered";
+  // `Replace` may have deleted the run.
+  const hasTurn = async (id: string) =>
+    (await client.whyJob(id).catch(() => {}))?.reason !== "ordered";
   // The backlog of a scenario takes less time than this.
   for (let minutes = 0; minutes < 60; minutes += 1) {
     await sleep(MINUTE);
@@ -210,7 +212,8 @@ async function checkWhy(client: Scheduler, state: { occurrences: number[]; isUp:
     const askedAt = Date.now();
     const why = await client.why("s", { at });
     const rows = await client.runs({ schedule: "s", since: at, until: at });
-    const row = rows.find(({ origin }) => origin === "schedule");
+    // An interval can enclose the one of a suspension.
+    const row = rows.findLast(({ origin }) => origin === "schedule");
     const holder = /(?:its turn after |(?:is active|runs first) \()(s-[\w-]+)/.exec(why)?.[1];
     if (row && row.decidedAt.getTime() >= askedAt) continue;
     if (row) expect(why).toContain(row.jobId ?? explainReason(row.reason as OutcomeReason));
@@ -232,7 +235,7 @@ it("Allow needs attention if a limit makes its runs start later and later", {
 }, async () => {
   const law = fc.property(fc.constantFrom(2, 8, 14, 30), async (seconds) => {
     const types: string[] = [];
-    const run = { concurrency: 1, handler: () => sleep(seconds * 1000) };
+    const run = { concurrency: { global: 1 }, handler: () => sleep(seconds * 1000) };
     const onEvent = ({ type }: SchedulerEvent) => void types.push(type);
     const scheduler = createScheduler({ store: memoryStore(Date.now), work: { run }, onEvent });
     await scheduler.apply({ name: "s", everySeconds: 10, jobTemplate: { work: "run" } });

@@ -215,8 +215,8 @@ export function jobStatements(dialect: SqlDialect) {
       order by uid ${rowLock("for key share")}`,
 
     /**
-     * Makes due at $2 (now) the schedules in $1 that wait for the end of a run, or that need attention
-     * and may no longer do so after it.
+     * Makes due at $2 (now) the schedules in $1 that wait for the end of a run, or that need
+     * attention and may no longer do so after it.
      */
     wakeSchedules: `update ${table("schedules")}
       set wake_at = $2, waits_for_run = false

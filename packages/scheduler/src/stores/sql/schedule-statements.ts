@@ -115,7 +115,7 @@ function readStatements(dialect: SqlDialect) {
     )} j
       ${INDEX_ORDER}`,
 
-    /** Lists the facts of the first $2 blocked runs of each schedule in $1 that nobody requested. */
+    /** Lists the facts of the first $2 blocked runs of occurrences, for each schedule in $1. */
     listBlockedOccurrences: `select j.* from ${forEachRow(
       SCHEDULE_KEY,
       `select schedule_uid, run from ${jobs} j ${indexedBy("jobs_blocked_runs")}
