@@ -190,7 +190,12 @@ function occurrenceOf(id: string): number {
 describe.each(POLICIES)("under %s", { timeout }, (policy) => {
   it("a trigger or rerun waits for no later run, and `why` accounts for all (D9, D10)", async () => {
     const law = fc.property(scenarios, async (scenario) => {
-      const { createdAts, requested, startOf } = await play(scenario, policy, checkWhy);
+      // The last trigger comes while the schedule is busy.
+      const runs = [...scenario.runs, { workSeconds: 13, next: "waits" } as const];
+      const busy = { action: "up", request: "none", waitSeconds: 45 } as const;
+      const steps = [...scenario.steps, busy, { ...busy, request: "trigger" } as const];
+      const played = await play({ ...scenario, runs, steps }, policy, checkWhy);
+      const { createdAts, requested, startOf } = played;
       for (const id of policy === "Allow" ? [] : requested) {
         const later = [...createdAts].filter(([, at]) => at > (createdAts.get(id) as number));
         const overtakers = later.filter(([other]) => startOf(other) < startOf(id));
@@ -284,6 +289,7 @@ describe.each(["Forbid", "Queue", "Replace", "Supersede"] as const)("%s", { time
     fc.array(fc.integer({ min, max }), { minLength: 1, maxLength: 4 });
   const outages = fc.constantFrom(0, 12, 100);
   const fewer = { ...settings, numRuns: Math.ceil(settings.numRuns / 2) };
+  const afterOutage = { ...fewer, examples: [[[200, 290], 100] as [number[], number]] };
 
   it("needs attention if its runs take longer than its interval", async () => {
     const law = fc.property(durations(400, 1_000), outages, async (seconds, outage) => {
@@ -299,6 +305,6 @@ describe.each(["Forbid", "Queue", "Replace", "Supersede"] as const)("%s", { time
     const law = fc.property(durations(0, 290), outages, async (seconds, outage) => {
       expect(await reportsOf(seconds, outage)).toEqual({ events: [], listed: [] });
     });
-    await fc.assert(law, fewer);
+    await fc.assert(law, afterOutage);
   });
 });
