@@ -171,7 +171,8 @@ interface Repair {
 
 /**
  * The runs that a decision takes into account. The blocked run of an occurrence is pending, but a
- * blocked requested run does not count: no occurrence is dropped for it, and none stops it.
+ * blocked requested run does not count: no occurrence is dropped for it, and none stops it. The
+ * same holds for the run of a removed schedule with this name, which only keeps the turn.
  */
 function readRuns(
   runtime: Runtime,
@@ -180,7 +181,8 @@ function readRuns(
 ): { readonly updates: readonly RunUpdate[]; readonly active: readonly ActiveRun[] } {
   const updates: RunUpdate[] = [];
   const active: ActiveRun[] = [];
-  for (const before of facts.runs.filter((run) => !(isBlocked(run) && isRequestedRun(run)))) {
+  const own = facts.runs.filter(({ scheduleUid }) => scheduleUid === facts.record.uid);
+  for (const before of own.filter((run) => !(isBlocked(run) && isRequestedRun(run)))) {
     const { scheduledAt: occurrenceAt } = factsOf(before);
     try {
       const one = reclaimIfExpired(runtime, before, now);

@@ -291,6 +291,19 @@ function removals(storeAt: StoreAt): void {
     },
   );
 
+  it.each(SERIAL)("under %s, a new occurrence waits for the old run to finish", async (policy) => {
+    const { apply, run, scheduler, started } = steppedWorld(storeAt, () => 400);
+    await apply({ concurrencyPolicy: policy });
+    await run(5 * MINUTE);
+    await scheduler.remove("s");
+    await apply({ concurrencyPolicy: policy });
+    await run(5 * MINUTE);
+    expect(started).toHaveLength(1);
+    await run(2 * MINUTE);
+    expect(started).toEqual(["s-202703010905", "s-202703010910"]);
+    expect(await scheduler.job("s-202703010905")).toMatchObject({ status: "succeeded" });
+  });
+
   it("under Allow, the new runs do not wait", async () => {
     const { apply, run, scheduler, started } = steppedWorld(storeAt, () => 86_400);
     await apply();
