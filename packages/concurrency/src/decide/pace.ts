@@ -101,7 +101,9 @@ function nextDelay(
 /** The count restarts when a run ends by itself, and not because `Supersede` has stopped it. */
 function countReplaced({ replaced = 0, isWaiting }: Pace, decision: Decision): number {
   const { stopRunIds, outcomes, evidence } = decision;
-  if (stopRunIds.length > 0) return replaced + 1;
+  // Behind a run that does not stop, the replaced ones have never started.
+  const isStuck = evidence.active.some(({ status }) => status === "stopping");
+  if (stopRunIds.length > 0) return replaced + (isStuck ? 0 : 1);
   const followsStop = isWaiting && evidence.schedule.spec.concurrencyPolicy === "Supersede";
   const isFree = evidence.active.length === 0 || outcomes.some((one) => one.outcome === "create");
   return isFree && !followsStop ? 0 : replaced;

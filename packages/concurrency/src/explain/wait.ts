@@ -66,7 +66,7 @@ function explainHold(
   const holds = delayedBy !== undefined || ["Forbid", "Queue", "Supersede"].includes(policy);
   const last = holds ? lastToEnd(others, dueAt + 1, createdAt) : undefined;
   const causes = [
-    ...(pause !== undefined && pause.since < createdAt && isIn(pause.until)
+    ...(pause !== undefined && pause.since <= (last?.endedAt ?? dueAt) && isIn(pause.until)
       ? [`all schedules were paused until ${secondOf(pause.until)}`]
       : []),
     ...(last === undefined

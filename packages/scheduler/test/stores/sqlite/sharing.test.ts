@@ -179,7 +179,7 @@ it("commits of others are announced, and heartbeats do not ask for heartbeats", 
     "insert into mesh_handlers (work) values ('b')",
     "update mesh_handlers set queue = 'media'",
     "update mesh_handlers set override = '{}'",
-    "insert into mesh_workers values ('w', 'host', 1, '[]', 1, 1, 1, 2, null)",
+    "insert into mesh_workers values ('w', 'host', 1, '[]', 1, 1, 1, 2, null, null)",
   ]) {
     expect(await topicsAfter(sql)).toEqual([JOBS, "changes,"]);
   }

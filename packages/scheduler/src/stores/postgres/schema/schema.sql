@@ -93,16 +93,16 @@ create index jobs_failed_newest on mesh.jobs (created_at, id, work, namespace)
 create index jobs_failure_groups on mesh.jobs
   ((coalesce(schedule_uid, '~' || namespace || ' ' || work)) collate "C", created_at, id)
   where status = 'failed';
--- The runs of a schedule that wait for their turn, in their order.
-create index jobs_blocked_runs on mesh.jobs (schedule_uid,
-    (case when history is null and run not like '{"origin":"backfill:%' then 0 else 1 end),
-    created_at, seq)
-  where schedule_uid is not null and due_at is null and worker is null and status = 'pending';
 create index jobs_of_runs on mesh.jobs (run_id, namespace)
   where run_id is not null and (status = 'pending' or lease_expires_at is not null);
 -- The order of the Jobs without a group. A plain Job has the lane fifo, and is not in it.
 create index jobs_ungrouped on mesh.jobs (work, seq)
   where due_at is not null and worker is null and group_key = '' and lane <> 'fifo';
+-- The runs of a schedule that wait for their turn, in their order.
+create index jobs_blocked_runs on mesh.jobs (schedule_uid,
+    (case when history is null and run not like '{"origin":"backfill:%' then 0 else 1 end),
+    created_at, seq)
+  where schedule_uid is not null and due_at is null and worker is null and status = 'pending';
 
 create table mesh.job_data (
   namespace text not null,
@@ -256,12 +256,12 @@ create table mesh.schedules (
 create unique index schedules_name on mesh.schedules (namespace, name) where deleted_at is null;
 create index schedules_wake on mesh.schedules (wake_at, base_at) where wake_at is not null;
 create index schedules_troubled on mesh.schedules (uid) where problem is not null;
-create index schedules_noted on mesh.schedules (uid) where notes is not null;
-create index schedules_predecessors on mesh.schedules (namespace, name, deleted_at)
-  where deleted_at is not null;
 create index schedules_declared on mesh.schedules (coalesce(declared_name, name), namespace, name)
   where deleted_at is null;
 create index schedules_decided on mesh.schedules (base_at);
+create index schedules_noted on mesh.schedules (uid) where notes is not null;
+create index schedules_predecessors on mesh.schedules (namespace, name, deleted_at)
+  where deleted_at is not null;
 
 create table mesh.ledger (
   schedule_uid text not null,

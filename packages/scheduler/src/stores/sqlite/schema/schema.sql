@@ -81,15 +81,15 @@ create index mesh_jobs_children on mesh_jobs (parent_id, namespace, status, pare
 create index mesh_jobs_cancelled on mesh_jobs (created_at) where status = 'cancelled';
 create index mesh_jobs_failure_groups on mesh_jobs
   (coalesce(schedule_uid, '~' || namespace || ' ' || work), created_at, id) where status = 'failed';
--- The runs of a schedule that wait for their turn, in their order.
-create index mesh_jobs_blocked_runs on mesh_jobs (schedule_uid,
-    (case when history is null and run not like '{"origin":"backfill:%' then 0 else 1 end), created_at)
-  where schedule_uid is not null and due_at is null and worker is null and status = 'pending';
 create index mesh_jobs_of_runs on mesh_jobs (run_id, namespace)
   where run_id is not null and (status = 'pending' or lease_expires_at is not null);
 -- The order of the Jobs without a group. A plain Job has the lane fifo, and is not in it.
 create index mesh_jobs_ungrouped on mesh_jobs (work)
   where due_at is not null and worker is null and group_key = '' and lane <> 'fifo';
+-- The runs of a schedule that wait for their turn, in their order.
+create index mesh_jobs_blocked_runs on mesh_jobs (schedule_uid,
+    (case when history is null and run not like '{"origin":"backfill:%' then 0 else 1 end), created_at)
+  where schedule_uid is not null and due_at is null and worker is null and status = 'pending';
 
 create table mesh_job_data (
   namespace text not null,
@@ -223,12 +223,12 @@ create unique index mesh_schedules_name on mesh_schedules (namespace, name)
   where deleted_at is null;
 create index mesh_schedules_wake on mesh_schedules (wake_at, base_at) where wake_at is not null;
 create index mesh_schedules_troubled on mesh_schedules (uid) where problem is not null;
-create index mesh_schedules_noted on mesh_schedules (uid) where notes is not null;
-create index mesh_schedules_predecessors on mesh_schedules (namespace, name, deleted_at)
-  where deleted_at is not null;
 create index mesh_schedules_declared on mesh_schedules
   (coalesce(declared_name, name), namespace, name) where deleted_at is null;
 create index mesh_schedules_decided on mesh_schedules (base_at);
+create index mesh_schedules_noted on mesh_schedules (uid) where notes is not null;
+create index mesh_schedules_predecessors on mesh_schedules (namespace, name, deleted_at)
+  where deleted_at is not null;
 
 create table mesh_ledger (
   schedule_uid text not null,
