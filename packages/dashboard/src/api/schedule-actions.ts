@@ -106,19 +106,23 @@ export const suspend = (rows: readonly Named[]): Action => ({
   },
 });
 
-const NEXT_OCCURRENCE = "what was held before the pause, or else the next occurrence";
-const heldText = (held: Occurrences): string =>
-  `the ${countOfOccurrences(held)} held before the pause, due ${spanText(held)}`;
+/** What a schedule's page knows: what was held before the pause, and what came due during it. */
+type Paused = Pick<SchedulePage, "behind" | "passed">;
 
-/** A schedule's page knows what was held before the pause, and what has come due during it. */
-export const resume = (
-  rows: readonly Named[],
-  { behind, passed }: Pick<SchedulePage, "behind" | "passed"> = {},
-): Action => ({
+function continuationOf(page: Paused | undefined): string {
+  if (page === undefined) return "what was held before the pause, or else the next occurrence";
+  const { behind } = page;
+  if (behind === undefined) return "the next occurrence";
+  return `the ${countOfOccurrences(behind)} held before the pause, due ${spanText(behind)}`;
+}
+
+const passedOf = ({ passed }: Paused = {}): string =>
+  passed ? `The ${countOfOccurrences(passed)} ${spanText(passed)}` : "Those during the pause";
+
+export const resume = (rows: readonly Named[], page?: Paused): Action => ({
   name: `Resume ${subjectOf(rows)}`,
   will:
-    `Scheduling continues with ${behind ? heldText(behind) : NEXT_OCCURRENCE}. ` +
-    (passed ? `The ${countOfOccurrences(passed)} ${spanText(passed)}` : "Those during the pause") +
+    `Scheduling continues with ${continuationOf(page)}. ${passedOf(page)}` +
     " will be skipped unless you catch up, and can be backfilled later.",
   ...scopeOf(rows),
   fields: [{ name: "catchUp", label: "Catch up, as after an outage", type: "checkbox" }],
