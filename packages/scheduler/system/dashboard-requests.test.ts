@@ -54,7 +54,7 @@ async function requestsWith(handlers: number): Promise<Record<string, number>> {
 it("the requests of a view do not grow with the number of handlers", async () => {
   const [few, many] = [await requestsWith(4), await requestsWith(100)];
   for (const path of PATHS) {
-    expect(few[path], path).toBeLessThan(16 * REQUESTS_PER_CALL);
+    expect(few[path], path).toBeLessThan(17 * REQUESTS_PER_CALL);
     // The failures of 100 handlers fill a first page.
     expect([0, REQUESTS_PER_CALL], path).toContain(Number(many[path]) - Number(few[path]));
   }

@@ -63,7 +63,8 @@ describe.each(releases)("a process of %s", (_, release) => {
     const { scheduler } = connect(current, { task: { handler: () => "newer" } });
     expect(await scheduler.job("held")).toMatchObject({ status: "running" });
     ends[0]?.("older");
-    await expect.poll(() => old.problems, WAIT).toEqual([expect.stringMatching(FENCED)]);
+    // The background work of 0.5.0 can also report that its table `requests` is gone.
+    await expect.poll(() => old.problems, WAIT).toContainEqual(expect.stringMatching(FENCED));
     expect(await scheduler.waitFor("held")).toMatchObject({ result: "older", attempts: 1 });
     await scheduler.runDue();
     expect(await scheduler.job("next")).toMatchObject({ result: "newer", attempts: 1 });

@@ -54,7 +54,14 @@ export function immediateStatements(
   migration: PostgresMigration,
 ): readonly string[] {
   const { statements, backfills } = migration;
-  const deferred = deferredIndexes(set).map(({ create }) => create);
+  const later = set.migrations.slice(set.migrations.indexOf(migration) + 1);
+  // An index that a later migration drops if it exists need not be built at all.
+  const isDropped = (index: Index): boolean =>
+    later.some((one) =>
+      one.statements.includes(`drop index if exists ${qualifiedName(set, index)}`),
+    );
+  const skipped = [...deferredIndexes(set), ...indexesOf([migration]).filter(isDropped)];
+  const deferred = skipped.map(({ create }) => create);
   const immediate = statements.filter((statement) => !deferred.includes(statement));
   if (immediate.length === statements.length && backfills === undefined) return statements;
   const schema = quoteName(set.schema);

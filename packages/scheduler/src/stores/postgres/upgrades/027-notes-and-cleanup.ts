@@ -19,7 +19,7 @@ const UNUSED_FUNCTIONS: readonly string[] = ["notice_deletion", "restore_place",
 
 /**
  * Adds what a schedule remembers between decisions, and the lists that a worker has synced.
- * Triggers and reruns join the occurrences in `jobs_blocked_runs`, so it scans `jobs` once.
+ * Triggers and reruns join the occurrences in `jobs_blocked_runs`.
  */
 const scheduleNotes = (schema: string): readonly string[] => [
   `alter table ${schema}.schedules add column notes text`,
@@ -27,7 +27,7 @@ const scheduleNotes = (schema: string): readonly string[] => [
   `create index schedules_noted on ${schema}.schedules (uid) where notes is not null`,
   `create index schedules_predecessors on ${schema}.schedules (namespace, name, deleted_at)
     where deleted_at is not null`,
-  `drop index ${schema}.jobs_blocked_runs`,
+  `drop index if exists ${schema}.jobs_blocked_runs`,
   `create index jobs_blocked_runs on ${schema}.jobs (schedule_uid,
       (case when history is null and run not like '{"origin":"backfill:%' then 0 else 1 end),
       created_at, seq)
