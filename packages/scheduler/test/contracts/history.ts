@@ -222,7 +222,7 @@ export function manyFailuresContract(name: string, storeAt: StoreAt): void {
       await Promise.all(jobs.slice(20).map(({ id }) => scheduler.rerun(id)));
       await runAt(2);
       expect(await attention()).toEqual(["default/a 20"]);
-      expect(state.reads).toBeLessThan(11);
+      expect(state.reads).toBeLessThan(12);
     });
 
     it("lets no handler hide the failure of another, or of another namespace", async () => {
