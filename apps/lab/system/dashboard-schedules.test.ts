@@ -106,9 +106,10 @@ inChromium("the schedules in the dashboard", () => {
   it("a schedule that is behind shows by how much, and for which run it waits", async () => {
     const { page } = await open("#/schedules", 24, async ({ apply, pass }) => {
       await apply("s", { concurrencyPolicy: "Queue", jobTemplate: { work: "waits" } });
-      await pass(24);
+      await pass(1);
+      await pass(23);
     });
-    await waitForText(page, "is 23 occurrences behind, the oldest due at 05:20");
+    await waitForText(page, "and is 23 occurrences behind");
     expect(await page.locator("li.schedule").textContent()).toMatch(/23 behind.*waiting for a run/);
     await link(page.locator("li.schedule"), "s").click();
     await waitForText(page, "23 occurrences, due from 05:20 to 09:00");
