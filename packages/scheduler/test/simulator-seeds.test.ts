@@ -71,7 +71,7 @@ describe("CI's seeds find a defect", () => {
     ["retry-starts-late", 29, "progress"],
     ["parent-wakes-late", 29, "progress"],
     ["idle-worker-polls-often", 6, "quiet"],
-    ["idle-rotation-polls-often", 3, "quiet"],
+    ["idle-rotation-polls-often", 9, "quiet"],
     ["dependent-wakes-every-worker", 27, "quiet"],
     ["every-member-polls", 27, "quiet"],
     ["every-member-claims", 27, "quiet"],
