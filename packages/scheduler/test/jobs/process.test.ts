@@ -25,6 +25,8 @@ await build({
   plugins: [workspacesOf(join(packages, "..")), inlineSql],
 });
 
+const PRELOAD = isBun ? ["--preload", join(packages, "scheduler/system/bun-preload.cjs")] : [];
+
 /** The exit code and the lines that the program has printed. */
 function run(program: string, flags: readonly string[] = []) {
   const file = join(folder, "program.mjs");
@@ -34,7 +36,11 @@ function run(program: string, flags: readonly string[] = []) {
       createScheduler({ store: memoryStore(Date.now), work: { a }, onEvent() {}, ...options });`;
   writeFileSync(file, `${head}\n${program}`);
   const options = { encoding: "utf8", timeout: 110_000 } as const;
-  const { status, stdout, stderr } = spawnSync(process.execPath, [...flags, file], options);
+  const { status, stdout, stderr } = spawnSync(
+    process.execPath,
+    [...PRELOAD, ...flags, file],
+    options,
+  );
   return {
     status,
     lines: stdout.split("\n").filter(Boolean),
