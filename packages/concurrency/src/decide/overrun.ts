@@ -1,4 +1,4 @@
-import { timetable, type ZoneSource } from "@mesh/cron";
+import { type Timetable, timetable, type ZoneSource } from "@mesh/cron";
 import { checkInstant, type Instant } from "@mesh/input";
 import { type ScheduleState, spreadOffsetMs } from "../model/state.ts";
 import { MINUTE } from "../model/window.ts";
@@ -7,9 +7,9 @@ import { MINUTE } from "../model/window.ts";
  * A run is overdue this many occurrences after the next one was due. `MIN_TOLERANCE_MS` and
  * `MAX_TOLERANCE_MS` bound that time.
  */
-export const TOLERATED_OCCURRENCES = 5;
+const TOLERATED_OCCURRENCES = 5;
 const MIN_TOLERANCE_MS = 5 * MINUTE;
-export const MAX_TOLERANCE_MS: number = 60 * MINUTE;
+const MAX_TOLERANCE_MS = 60 * MINUTE;
 /** A run for which other runs wait has a successor at most this long after its start. */
 const MAX_TURN_MS = 1440 * MINUTE;
 
@@ -45,12 +45,15 @@ export function overrunAt(
     options.isAwaited ? startedAt + MAX_TURN_MS : Infinity,
   );
   if (successorAt === Infinity) return undefined;
-  const latestAt = successorAt + MAX_TOLERANCE_MS;
-  const later = occurrences.between(successorAt, latestAt, TOLERATED_OCCURRENCES);
-  const toleratedAt = options.isSkipping
-    ? latestAt
-    : (later[TOLERATED_OCCURRENCES - 1] ?? latestAt);
-  const at = Math.max(toleratedAt, successorAt + MIN_TOLERANCE_MS) + offsetMs;
+  const toleratedMs = options.isSkipping ? MAX_TOLERANCE_MS : toleranceMs(occurrences, successorAt);
+  const at = successorAt + Math.max(toleratedMs, MIN_TOLERANCE_MS) + offsetMs;
   if (deadlineAt === undefined) return at;
   return Math.max(at, checkInstant(deadlineAt, "deadlineAt") + MIN_TOLERANCE_MS);
+}
+
+/** The time from `at` to the fifth occurrence after it, but at most an hour. */
+export function toleranceMs(occurrences: Timetable, at: Instant): number {
+  const latestAt = at + MAX_TOLERANCE_MS;
+  const later = occurrences.between(at, latestAt, TOLERATED_OCCURRENCES);
+  return (later[TOLERATED_OCCURRENCES - 1] ?? latestAt) - at;
 }

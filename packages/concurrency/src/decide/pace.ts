@@ -7,7 +7,7 @@ import type { Decision } from "../model/decision.ts";
 import type { Condition, Delay, Lag, Pace } from "../model/pace.ts";
 import { allowsOverlap, type ConcurrencyPolicy, type ScheduleSpec } from "../model/spec.ts";
 import { MINUTE } from "../model/window.ts";
-import { MAX_TOLERANCE_MS, TOLERATED_OCCURRENCES } from "./overrun.ts";
+import { toleranceMs } from "./overrun.ts";
 
 /** What came of a decision, once `decideTurns` has been applied to its runs. */
 export interface PaceFacts {
@@ -133,12 +133,12 @@ function nextLag(
   const restart = isWaiting ? { lag: fresh, isBehind: false } : { isBehind: false };
   const { leastMs, mostMs, setbacks: earlier } = before ?? ON_TIME;
   if (!wasWaiting || lastMs < leastMs) return restart;
-  const toleranceMs = toleranceAt(spec, now - lastMs, facts.zones);
-  if (wasBehind && lastMs <= mostMs - toleranceMs) return restart;
+  const toleratedMs = toleranceMs(timetable(spec, { zones: facts.zones }), now - lastMs);
+  if (wasBehind && lastMs <= mostMs - toleratedMs) return restart;
   const setbacks = earlier + (lastMs > mostMs ? 1 : 0);
   return {
     lag: { leastMs, mostMs: Math.max(mostMs, lastMs), lastMs, setbacks },
-    isBehind: wasBehind || (setbacks >= TREND && lastMs - leastMs >= toleranceMs),
+    isBehind: wasBehind || (setbacks >= TREND && lastMs - leastMs >= toleratedMs),
   };
 }
 
@@ -151,10 +151,4 @@ function measureLag({ schedule, evidence }: Decision, facts: PaceFacts): number 
   const ageOf = (at: Instant | undefined) => at && Math.max(0, now - offsetMs - at);
   if (!allowsOverlap(schedule.spec)) return ageOf(facts.started?.occurrenceAt);
   return facts.addsCatchUps ? ageOf(facts.oldestAt) : facts.queue?.lagMs;
-}
-
-function toleranceAt(spec: ScheduleSpec, at: Instant, zones: ZoneSource | undefined): number {
-  const latestAt = at + MAX_TOLERANCE_MS;
-  const later = timetable(spec, { zones }).between(at, latestAt, TOLERATED_OCCURRENCES);
-  return (later[TOLERATED_OCCURRENCES - 1] ?? latestAt) - at;
 }

@@ -77,7 +77,8 @@ function explainHold(
   const later = `${formatDuration(createdAt - dueAt)} later`;
   if (causes.length === 0) return `${later}, as nothing decided it before`;
   const freeAt = Math.max(last?.endedAt ?? dueAt, pause && isIn(pause.until) ? pause.until : dueAt);
-  const rest = createdAt - freeAt < MINUTE ? [] : ["it was then suspended, or no scheduler ran"];
+  const restMs = createdAt - freeAt;
+  const rest = restMs < MINUTE ? [] : [`it then waited ${formatDuration(restMs)} more`];
   return `${later}, because ${[...causes, ...rest].join(", and ")}`;
 }
 

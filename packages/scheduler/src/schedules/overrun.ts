@@ -66,7 +66,7 @@ export function blockingOverrun(
 
 export const describeOverrun = ({ runId, startedAt }: Overrun): string =>
   `its run ${runId} has been active since ${new Date(startedAt).toISOString()}, ` +
-  "and no later run starts: cancel it if it hangs";
+  "and keeps other runs from starting: cancel it if it hangs";
 
 /** If a run has a deadline: when its current attempt is, or was, asked to stop. */
 function stopTimeOf({ job, tasks }: WorkState): Instant | undefined {
