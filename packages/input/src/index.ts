@@ -15,6 +15,13 @@ export { describeIssue } from "./describe-issue.ts";
 export { type Diagnostic, type ParseResult, type Position, problem, quote } from "./diagnostic.ts";
 export { DiagnosticError, describeProblems, hasBrand, setBrand } from "./diagnostic-error.ts";
 export { checkInstant, type Instant, instant, isInstant } from "./instant.ts";
+export {
+  knownValueFinder,
+  maskRanges,
+  type TextCuts,
+  type ValueFinder,
+  type ValueRange,
+} from "./known-values.ts";
 export { isLabel } from "./label.ts";
 export { editDistance, foldWord, nearestName, renameHelp } from "./nearest-name.ts";
 export { type ParsedInstant, parseInstant } from "./parse-instant.ts";

@@ -1,6 +1,6 @@
 // Masks credentials and the fields of the `redact` option in data, and their values in free text.
 
-import { inspect } from "node:util";
+import { knownValueFinder, maskRanges } from "@mesh/input";
 import { isCredential, REDACTED as MASK, withoutCredentials } from "../errors/credentials.ts";
 import type { Scrub } from "../model/values.ts";
 
@@ -138,93 +138,11 @@ function embeddedJson(value: unknown): object | undefined {
   }
 }
 
-/** Shorter values occur in any text by chance. */
-const MIN_LENGTH = 3;
-/** Shorter values are masked only as whole words, and never when cut off. */
-const MIN_PART_LENGTH = 6;
-const ALPHANUMERIC = /[a-z\d]/i;
-
-/** Searching a string for each of this many secrets is cheaper than indexing their spellings. */
-const FEW_SECRETS = 32;
-/** The first characters that every spelling leaves as they are, even a truncated one. */
-const PLAIN_START = new RegExp(String.raw`^[\w.-]{0,${MIN_PART_LENGTH}}`);
-
 /** Masks the values, in any of their spellings, and when truncated. */
 function valueScrubber(values: ReadonlySet<string>): Scrub {
-  const secrets: string[] = [];
-  for (const value of values) {
-    if (value.length >= MIN_LENGTH) secrets.push(value);
-    if (!value.includes("\n")) continue;
-    // `inspect` prints a long string line by line.
-    for (const line of value.split(/\r?\n/)) if (line.length >= MIN_PART_LENGTH) secrets.push(line);
-  }
-  let scrub: Scrub | undefined;
-  return (text) => {
-    // A list makes a mask for each of its Jobs, and most errors quote no secret.
-    const mayOccur = (secret: string) => text.includes(PLAIN_START.exec(secret)?.[0] ?? "");
-    if (secrets.length <= FEW_SECRETS && !secrets.some(mayOccur)) return text;
-    scrub ??= indexedScrubber(new Set(secrets.flatMap(spellingsOf)));
-    return scrub(text);
-  };
+  const find = knownValueFinder(values, { minLength: 3, minPartLength: 6 });
+  return (text) => maskRanges(text, find(text), MASK);
 }
-
-/** Masks any number of secrets in one pass. */
-function indexedScrubber(secrets: ReadonlySet<string>): Scrub {
-  const byStart = Map.groupBy([...secrets], (secret) => secret.slice(0, MIN_LENGTH));
-  const lengthsByStart = new Map(
-    [...byStart].map(([start, own]) => [
-      start,
-      [...new Set(own.map(({ length }) => length))].sort((a, b) => b - a),
-    ]),
-  );
-  const isWholeAt = (text: string, at: number, length: number): boolean =>
-    at + length <= text.length &&
-    secrets.has(text.slice(at, at + length)) &&
-    (length >= MIN_PART_LENGTH ||
-      !ALPHANUMERIC.test(text.charAt(at - 1) + text.charAt(at + length)));
-  const lengthAt = (text: string, at: number): number => {
-    const start = text.slice(at, at + MIN_LENGTH);
-    const lengths = lengthsByStart.get(start);
-    if (lengths === undefined) return 0;
-    const whole = lengths.find((length) => isWholeAt(text, at, length));
-    if (whole !== undefined) return whole;
-    const cut = text.slice(at, at + (lengths[0] as number) + 3).search(/…|\.\.\./);
-    if (cut < MIN_PART_LENGTH) return 0;
-    const part = text.slice(at, at + cut);
-    return byStart.get(start)?.some((secret) => secret.startsWith(part)) ? cut : 0;
-  };
-  return (text) => {
-    let shown = "";
-    let end = 0;
-    for (let at = 0; at < text.length; at += 1) {
-      const length = lengthAt(text, at);
-      if (length === 0) continue;
-      shown += text.slice(end, at) + MASK;
-      end = at + length;
-      at = end - 1;
-    }
-    return shown + text.slice(end);
-  };
-}
-
-/** The value as it is, and as JSON, `util.inspect` and the parts of a URL spell it. */
-function spellingsOf(value: string): readonly string[] {
-  if (/^[\w.-]*$/.test(value)) return [value];
-  const wellFormed = value.replace(/\p{Cs}/gu, "\ufffd");
-  const url = Object.assign(new URL("http://host"), { password: value, search: `?${value}` });
-  return [
-    value,
-    JSON.stringify(value).slice(1, -1),
-    inspect(value, ON_ONE_LINE).slice(1, -1),
-    encodeURIComponent(wellFormed),
-    encodeURI(wellFormed),
-    new URLSearchParams({ "": value }).toString().slice(1),
-    url.password,
-    url.search.slice(1),
-  ].filter(({ length }) => length >= MIN_LENGTH);
-}
-
-const ON_ONE_LINE = { breakLength: Infinity, maxStringLength: Infinity };
 
 /** Masks the value of `name=value`, `name: value` and `"name":"value"`. */
 function assignmentScrubber(names: readonly string[]): Scrub {
