@@ -293,7 +293,7 @@ const SERVER: Operations = {
     response: object({ name: text, keys: list(text) }),
   },
   [`DELETE ${namespace}/secrets/{name}`]: {
-    does: "Deletes a secret, or only the key in the query",
+    does: "Deletes a secret, or only the comma-separated keys in the query, unless in use",
     query: limited(secretQuery),
   },
 };

@@ -91,7 +91,8 @@ export interface MeshClient extends DashboardCalls {
     values: Readonly<Record<string, string>>,
     options?: { keepOthers?: boolean | undefined },
   ): Promise<void>;
-  deleteSecret(namespace: string, name: string, key?: string): Promise<void>;
+  /** Deletes a secret, or only these keys. The server refuses if one of them is in use. */
+  deleteSecret(namespace: string, name: string, ...keys: readonly string[]): Promise<void>;
   claims(namespace: string): Promise<readonly ClaimView[]>;
   claim(namespace: string, name: string): Promise<ClaimView>;
   /** Begins to delete a volume claim. It is listed until its node has removed the data. */
@@ -239,7 +240,11 @@ export function createClient(options: {
     testNotification: () => call("POST", at("test-notification"), {}),
     secrets: (ns) => list(secret(ns), ALL),
     setSecret: (ns, name, values, o) => call("PUT", secret(ns, name), { values, ...o }),
-    deleteSecret: (ns, name, key) => call("DELETE", withQuery(secret(ns, name), { key })),
+    deleteSecret: (ns, name, ...keys) =>
+      call(
+        "DELETE",
+        withQuery(secret(ns, name), { key: keys.length === 0 ? undefined : keys.join() }),
+      ),
     claims: (ns) => list(at("namespaces", ns, "claims"), ALL),
     claim: (ns, name) => call("GET", at("namespaces", ns, "claims", name)),
     deleteClaim: (ns, name) => call("DELETE", at("namespaces", ns, "claims", name)),

@@ -125,7 +125,7 @@ it("get cronjobs shows the last outcome, and cancel ends a CronJob's active run"
   expect((await run("get cronjob/slow")).exitCode).toBe(1);
 });
 
-it("secret delete names what still needs the secret or the key", async () => {
+it("secret delete is refused with the names of what needs the secret or the key", async () => {
   await run("secret set api value=1 old=2 spare=3");
   await run("apply -f -", cronJob("poll", [{ name: "api" }]));
   await run(
@@ -135,11 +135,10 @@ it("secret delete names what still needs the secret or the key", async () => {
   const step = { type: "container", name: "ask", image, schedule: "0 0 1 1 *" };
   const resources = [{ ...step, secrets: [{ name: "api", env: "API" }] }];
   await run("apply -f -", JSON.stringify({ module: "asker", version: 1, resources }));
-  expect((await run("secret delete api spare")).err).toBe("");
-  expect((await run("secret delete api old")).err).toMatch(/^warning: still needed by job\/once\n/);
+  expect((await run("secret delete api spare old")).err).toContain("in use by job/once\n");
+  expect((await run("secret delete api spare")).out).toBe("secret/api deleted: spare");
   expect(await run("secret delete secret/api")).toMatchObject({
-    exitCode: 0,
-    out: "secret/api deleted",
-    err: expect.stringContaining("still needed by cronjob/poll, job/once, asker/ask"),
+    exitCode: 1,
+    err: expect.stringContaining("in use by cronjob/poll, asker/ask, job/once"),
   });
 });

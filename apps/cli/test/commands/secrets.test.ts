@@ -95,6 +95,7 @@ describe("mesh secret set", () => {
     await server.mesh(["secret", "set", "kept", "b=3", "c=4"]);
     expect(await keysOf("kept")).toEqual(["a", "b", "c"]);
     expect(await given("changed", "[{name: kept, key: b}]")).toEqual({ kept: "3" });
+    await server.client.cancelJob("default", "changed");
     await server.mesh(["secret", "set", "kept", "c=5", "--replace"]);
     expect(await keysOf("kept")).toEqual(["c"]);
   });

@@ -216,8 +216,18 @@ const secretValue = v.pipe(
   v.maxLength(65_536),
   v.check((text) => !/\0|\p{Surrogate}/u.test(text), "must be valid Unicode without NUL"),
 );
-/** One key of a secret, or all of it. */
-export const secretQuery = v.strictObject({ key: v.optional(fileName) });
+/** Some keys of a secret, separated by commas, or all of it. */
+export const secretQuery = v.strictObject({
+  key: v.optional(
+    v.pipe(
+      v.string(),
+      v.check(
+        (keys) => keys.split(",").every((key) => v.is(fileName, key)),
+        "must be keys of a secret, separated by commas",
+      ),
+    ),
+  ),
+});
 export const secretBody = v.strictObject({
   values: v.pipe(
     stringMap(fileName, secretValue),

@@ -5,12 +5,10 @@ import type { Columns } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
 import type { Fleet } from "../model/fleet.ts";
+import { STEP_NAMESPACE } from "../model/secret-references.ts";
 import { missingSecrets } from "../resources/secrets.ts";
 
 // The secrets of modules' steps. A declaration has their names, and the values travel beside it.
-
-/** Modules have no namespace, so their steps use the secrets of this one. */
-export const STEP_NAMESPACE = "default";
 
 const NAME: Columns = [["name", "name", "text"]];
 

@@ -3,8 +3,8 @@ import { hideSecrets, isSecretVariable } from "@mesh/input";
 import type { JobState } from "@mesh/jobs";
 import type { NodeRecord } from "../db/tables.ts";
 import type { Fleet } from "../model/fleet.ts";
+import { STEP_NAMESPACE } from "../model/secret-references.ts";
 import { containersOf } from "../nodes/registry.ts";
-import { STEP_NAMESPACE } from "../nodes/step-secrets.ts";
 import type { Step } from "./alert-rule.ts";
 
 /** Shorter values, such as `1`, are removed only where they are a whole word. */

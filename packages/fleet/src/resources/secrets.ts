@@ -1,16 +1,15 @@
 import type { Diagnostic } from "@mesh/declaration";
-import type { JobSpec } from "@mesh/jobs";
 import type { SecretView } from "@mesh/protocol";
-import type { Columns } from "@mesh/scheduler/control-plane";
+import type { Columns, Exec } from "@mesh/scheduler/control-plane";
 import * as v from "valibot";
 import { notFound } from "../admission/not-found.ts";
 import { keyString, type Page, type PageQuery, pager } from "../db/paging.ts";
 import { refusal } from "../errors/api-error.ts";
 import type { NewEvent } from "../events/feed.ts";
 import type { Fleet } from "../model/fleet.ts";
+import { DEFAULT_KEY, type SecretReferences } from "../model/secret-references.ts";
 import { requireNamespace } from "./namespaces.ts";
-
-type References = NonNullable<JobSpec["secrets"]>;
+import { usersOfSecret } from "./secret-users.ts";
 
 /** A value of a secret, named as the file under which the process finds it. */
 interface SecretValue {
@@ -30,8 +29,8 @@ interface MissingSecret {
   readonly help: string;
 }
 
-/** The key that a reference without one means. */
-const DEFAULT_KEY = "value";
+/** How many of a secret's users a refusal names. */
+const NAMED_USERS = 10;
 const SECRET: Columns = [
   ["namespace", "namespace", "text"],
   ["name", "name", "text"],
@@ -43,7 +42,7 @@ const SECRET: Columns = [
 export async function readSecrets(
   { database }: Fleet,
   secrets: readonly { readonly namespace: string; readonly name: string }[],
-): Promise<(namespace: string, references: References) => SecretValues | MissingSecret> {
+): Promise<(namespace: string, references: SecretReferences) => SecretValues | MissingSecret> {
   const items = [...new Map(secrets.map((one) => [`${one.namespace}/${one.name}`, one])).values()];
   const text = `select s.namespace, s.name, s.key, s.value from ${database.rows(SECRET)} i
     join ${database.table("secrets")} s on s.namespace = i."namespace" and s.name = i."name"`;
@@ -90,7 +89,7 @@ function describeMissing(
 export async function missingSecrets(
   fleet: Fleet,
   namespace: string,
-  references: References = [],
+  references: SecretReferences = [],
   pointer = "",
   consumer: "Job" | "step" = "Job",
 ): Promise<readonly Diagnostic[]> {
@@ -125,10 +124,11 @@ export async function writeSecret(
   const { database, scheduler } = fleet;
   const { name, values, keepOthers } = given;
   const secrets = database.table("secrets");
+  const others = keepOthers ? [] : await keysOf(fleet, namespace, name);
+  const removed = others.filter((key) => !Object.hasOwn(values, key));
+  await requireUnused(fleet, namespace, { name, keys: removed });
   await database.transact(async (exec) => {
-    if (!keepOthers) {
-      await exec(`delete from ${secrets} where namespace = $1 and name = $2`, [namespace, name]);
-    }
+    await deleteKeys(fleet, exec, namespace, { name, keys: removed });
     for (const [key, value] of Object.entries(values)) {
       await exec(
         `insert into ${secrets} (namespace, name, key, value, updated_at)
@@ -145,27 +145,71 @@ export async function writeSecret(
   fleet.feed.emit(secretEvent({ namespace, name }, "secret.set", `is set, with keys: ${keys}`));
 }
 
-/** Deletes a secret, or only one key of it. */
+/** Deletes a secret, or only these keys of it. Deletes nothing if one is missing or in use. */
 export async function deleteSecret(
   fleet: Fleet,
   namespace: string,
-  { name, key }: { readonly name: string; readonly key?: string | undefined },
+  { name, keys: given }: { readonly name: string; readonly keys?: readonly string[] | undefined },
 ): Promise<void> {
   await requireNamespace(fleet, namespace);
-  const deleted = await fleet.database.exec(
-    `delete from ${fleet.database.table("secrets")} where namespace = $1 and name = $2
-      ${key === undefined ? "" : "and key = $3"} returning name`,
-    [namespace, name, ...(key === undefined ? [] : [key])],
-  );
-  if (deleted.length > 0) {
-    await fleet.database.notify("changes");
-    const predicate = key === undefined ? "is deleted" : `no longer has the key ${key}`;
-    fleet.feed.emit(secretEvent({ namespace, name }, "secret.deleted", predicate));
-    return;
+  const stored = await keysOf(fleet, namespace, name);
+  const keys = given ?? stored;
+  if (keys.length === 0) throw await notFound(fleet, "secret", name, { namespace });
+  const missing = keys.find((key) => !stored.includes(key));
+  if (missing !== undefined) {
+    const message = `there is no secret ${namespace}/${name} with key ${missing}`;
+    throw refusal(404, "not-found", message, "mesh secret list names all keys");
   }
-  if (key === undefined) throw await notFound(fleet, "secret", name, { namespace });
-  const message = `there is no secret ${namespace}/${name} with key ${key}`;
-  throw refusal(404, "not-found", message, "mesh secret list names all keys");
+  await requireUnused(fleet, namespace, { name, keys });
+  await fleet.database.transact((exec) => deleteKeys(fleet, exec, namespace, { name, keys }));
+  await fleet.database.notify("changes");
+  for (const predicate of given?.map((key) => `no longer has the key ${key}`) ?? ["is deleted"]) {
+    fleet.feed.emit(secretEvent({ namespace, name }, "secret.deleted", predicate));
+  }
+}
+
+interface SecretKeys {
+  readonly name: string;
+  readonly keys: readonly string[];
+}
+
+async function keysOf(
+  { database }: Fleet,
+  namespace: string,
+  name: string,
+): Promise<readonly string[]> {
+  const text = `select key from ${database.table("secrets")}
+    where namespace = $1 and name = $2 order by key`;
+  return (await database.exec(text, [namespace, name])).map(({ key }) => key as string);
+}
+
+/**
+ * Refuses the removal of keys that something needs. The check takes no lock: a Job may be created
+ * before its secret, so one that arrives during the removal is like one that arrives after it.
+ */
+async function requireUnused(fleet: Fleet, namespace: string, secret: SecretKeys): Promise<void> {
+  const { name, keys } = secret;
+  const users = keys.length === 0 ? [] : await usersOfSecret(fleet, namespace, secret);
+  if (users.length === 0) return;
+  const more = users.length > NAMED_USERS ? ` and ${users.length - NAMED_USERS} more` : "";
+  const message =
+    `cannot delete ${keys.join(", ")} of secret ${namespace}/${name}: ` +
+    `in use by ${users.slice(0, NAMED_USERS).join(", ")}${more}`;
+  const help =
+    "first take the secret out of each CronJob and module, and let each Job end or cancel it; " +
+    `to change a value instead: mesh secret set ${name} KEY -n ${namespace}`;
+  throw refusal(409, "secret.in-use", message, help);
+}
+
+async function deleteKeys(
+  { database }: Fleet,
+  exec: Exec,
+  namespace: string,
+  { name, keys }: SecretKeys,
+): Promise<void> {
+  const text = `delete from ${database.table("secrets")}
+    where namespace = $1 and name = $2 and key = $3`;
+  for (const key of keys) await exec(text, [namespace, name, key]);
 }
 
 function secretEvent(

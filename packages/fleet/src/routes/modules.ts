@@ -180,7 +180,7 @@ export const namespaceRoutes: Routes = (app) => {
 
   app.delete<OneSecret>(secret, async ({ fleet, params: { ns, name }, query }, reply) => {
     const { key } = parseInput(secretQuery, query);
-    await deleteSecret(fleet, ns, { name, key });
+    await deleteSecret(fleet, ns, { name, keys: key?.split(",") });
     return reply.code(202).send();
   });
 };

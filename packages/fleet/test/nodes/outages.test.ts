@@ -117,8 +117,8 @@ describe("a silent node (S4)", () => {
   });
 });
 
-it("a running task stays assigned when its secret is deleted", async () => {
-  const { mesh, host } = await withHost();
+it("a running task stays assigned when its secret is missing", async () => {
+  const { mesh, host, fleet } = await withHost();
   await mesh.setSecret("default", "token", { value: "x" });
   await mesh.createJob("default", {
     kind: "Job",
@@ -127,7 +127,7 @@ it("a running task stays assigned when its secret is deleted", async () => {
     secrets: [{ name: "token" }],
   });
   await host.report(await onlyTask(host), { status: "running" });
-  await mesh.deleteSecret("default", "token");
+  await fleet.database.exec(`delete from ${fleet.database.table("secrets")}`, []);
   expect(await host.tasks()).toMatchObject([{ desiredStatus: "running" }]);
 });
 

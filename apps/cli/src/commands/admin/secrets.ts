@@ -1,7 +1,6 @@
 import { basename } from "node:path";
 import type { Command } from "commander";
 import { parseName } from "../../client/names.ts";
-import { usersOfSecret } from "../../client/secret-users.ts";
 import { badInput } from "../../errors/command-error.ts";
 import { several } from "../../input/options.ts";
 import { readGivenText } from "../../input/text-files.ts";
@@ -51,23 +50,15 @@ export function addSecretCommands(program: Command, surroundings: Surroundings):
     .action((_: unknown, command: Command) => list(command, surroundings));
   secret
     .command("delete")
-    .description("Delete a secret or some of its keys, and name what still needs it")
+    .description("Delete a secret or some of its keys, unless they are in use")
     .argument("<name>", "secret name")
     .argument("[keys...]", "only these keys")
     .addHelpText("after", examples("mesh secret delete db", "mesh secret delete db old-password"))
     .action(async (word: string, keys: string[], _: unknown, command: Command) => {
       const { context, name } = parseName(contextOf(command, surroundings), word, ["secrets"]);
-      const { client, namespace } = context;
-      const neededBy = await usersOfSecret(context, name, keys);
-      if (keys.length === 0) await client.deleteSecret(namespace, name);
-      for (const key of keys) await client.deleteSecret(namespace, name, key);
+      await context.client.deleteSecret(context.namespace, name, ...keys);
       const what = keys.length === 0 ? "" : `: ${keys.join(", ")}`;
-      const data = { name, ...(what && { keys }), ...(neededBy.length > 0 && { neededBy }) };
-      show(context, data, () => [`secret/${name} deleted${what}`]);
-      if (neededBy.length === 0 || context.json) return;
-      const set = context.lineFor(`secret set ${name} ${keys.join(" ") || "KEY"}`);
-      surroundings.terminal.err(`warning: still needed by ${neededBy.join(", ")}`);
-      surroundings.terminal.err(`help: they cannot start without it; to set it again: ${set}`);
+      show(context, { name, ...(what && { keys }) }, () => [`secret/${name} deleted${what}`]);
     });
 }
 
