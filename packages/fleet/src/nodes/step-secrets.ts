@@ -6,7 +6,7 @@ import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { STEP_NAMESPACE } from "../model/secret-references.ts";
-import { missingSecrets } from "../resources/secrets.ts";
+import { asVariable, missingSecrets } from "../resources/secrets.ts";
 
 // The secrets of modules' steps. A declaration has their names, and the values travel beside it.
 
@@ -43,7 +43,7 @@ export async function missingStepSecrets(
   return warnings;
 }
 
-/** Each secret once, with its value if it exists. */
+/** Each secret once, with its value as a variable if it exists. */
 async function withValues({ database }: Fleet, named: readonly Secret[]): Promise<Secret[]> {
   const unique = new Map(named.map(({ name, key }) => [`${name}/${key}`, { name, key }]));
   const text = `select name, key, value, updated_at as "updatedAt" from ${database.table("secrets")}
@@ -51,7 +51,8 @@ async function withValues({ database }: Fleet, named: readonly Secret[]): Promis
       and name in (select i."name" from ${database.rows(NAME)} i)`;
   const items = [...new Set(named.map(({ name }) => name))].map((name) => ({ name }));
   const rows = (await database.exec(text, [{ columns: NAME, items }])) as readonly Secret[];
-  return [...unique.values()].map(
-    (one) => rows.find(({ name, key }) => name === one.name && key === one.key) ?? one,
-  );
+  return [...unique.values()].map((one) => {
+    const row = rows.find(({ name, key }) => name === one.name && key === one.key);
+    return row?.value === undefined ? one : { ...row, value: asVariable(row.value) };
+  });
 }

@@ -66,10 +66,18 @@ export async function readSecrets(
         continue;
       }
       if (file !== undefined) files.push({ name: file, value });
-      if (env !== undefined) variables[env] = value;
+      if (env !== undefined) variables[env] = asVariable(value);
     }
     return missing.size === 0 ? { files, variables } : describeMissing(namespace, [...missing]);
   };
+}
+
+/**
+ * A value without the line break that an editor or `echo` puts after it. A text of several lines
+ * keeps it, because OpenSSH refuses a key without one, and a shell's `read` drops the last line.
+ */
+export function asVariable(value: string): string {
+  return value.trimEnd().includes("\n") ? value : value.replace(/\r?\n$/, "");
 }
 
 function describeMissing(

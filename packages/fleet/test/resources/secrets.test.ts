@@ -100,3 +100,28 @@ describe("a secret in use", () => {
     expect(error.message).toMatch(/: in use by (job\/j\d+,? ){10}and 2 more$/);
   });
 });
+
+it.each([
+  ["plum-kettle\n", "plum-kettle"],
+  ["plum-kettle\r\n", "plum-kettle"],
+  ["plum-kettle\n\n", "plum-kettle\n"],
+  [" plum kettle \n", " plum kettle "],
+  ["plum-kettle\r", "plum-kettle\r"],
+  ["\n", ""],
+  [
+    "-----BEGIN KEY-----\nabc\n-----END KEY-----\n",
+    "-----BEGIN KEY-----\nabc\n-----END KEY-----\n",
+  ],
+])("the secret %j is %j as a variable, and exact as a file", async (stored, variable) => {
+  const { mesh } = await withSecret(stored);
+  const file = { name: "db", key: "password", file: "password" };
+  await mesh.createJob("default", { ...job, secrets: [...secrets, file] });
+  await mesh.applyModule(module);
+  await mesh.assignModule("shop", "a");
+  const { tasks, stepSecrets } = await mesh.poll({ node: "a" });
+  expect(tasks[0]?.work).toMatchObject({
+    secretEnvironment: { PASSWORD: variable },
+    secrets: [{ value: stored }],
+  });
+  expect(stepSecrets?.secrets).toMatchObject([{ value: variable }]);
+});

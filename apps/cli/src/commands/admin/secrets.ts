@@ -27,11 +27,7 @@ export function addSecretCommands(program: Command, surroundings: Surroundings):
     .description("Set keys of a secret, keeping its other keys")
     .argument("<name>", "secret name")
     .argument("[keys...]", 'KEY=VALUE, or a key to ask for or to read from a pipe; "value" if none')
-    .option(
-      "--from-file <key=file>",
-      "read a key's value from a text file, with its final line break",
-      several,
-    )
+    .option("--from-file <key=file>", "read a key's value from a text file", several)
     .option("--from-literal <key=value>", "the same as KEY=VALUE", several)
     .option("--replace", "remove the keys that are not given", false)
     .addHelpText("after", setHelp)
