@@ -111,7 +111,9 @@ const JOBS: Operations = {
     response: items("TaskView"),
   },
   "GET /v1/output/{run}": {
-    does: "Returns the output of a task or scheduled container, from a given chunk",
+    does:
+      "Returns the output of a task or scheduled container, from a given chunk; " +
+      "its secrets are hidden with secrets=hide, and always from a read-only token",
     query: limited(outputQuery),
     response: page(ref("OutputPiece"), {
       isPending: {

@@ -68,6 +68,12 @@ interface Wait {
   readonly signal?: unknown;
 }
 
+type OutputQuery = Wait & {
+  from?: number | undefined;
+  /** Without it, the run's secrets are hidden only from a read-only token. */
+  secrets?: "hide" | "show" | undefined;
+};
+
 /**
  * The calls for operators and the calls for agents. Each is one route of the HTTP API.
  * A list without a `limit` option is returned whole. The others return one page by default, and
@@ -147,7 +153,7 @@ export interface MeshClient extends DashboardCalls {
    */
   output(
     run: string,
-    options?: { from?: number | undefined; limit?: number | undefined } & Wait,
+    options?: { limit?: number | undefined } & OutputQuery,
   ): Promise<readonly OutputPiece[]>;
   /**
    * Up to 100 pieces of `output`. If there are none, `isPending` tells that the run has ended and
@@ -155,7 +161,7 @@ export interface MeshClient extends DashboardCalls {
    */
   outputPage(
     run: string,
-    options?: { from?: number | undefined } & Wait,
+    options?: OutputQuery,
   ): Promise<{
     readonly items: readonly OutputPiece[];
     readonly isPending?: boolean;

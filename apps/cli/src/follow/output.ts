@@ -19,6 +19,8 @@ export interface Following extends Destination {
   readonly context: Context;
   readonly client: MeshClient;
   readonly ask: Ask;
+  /** Whether the server hides the run's secrets. Without it, the output is exact. */
+  readonly secrets?: "hide" | "show" | undefined;
   /** Leaves out what was printed before this instant. */
   readonly since?: number | undefined;
   /** Called when following has printed the existing output, which may end within a line. */
@@ -66,14 +68,14 @@ export async function printOutput(
   run: string,
   over?: AbortSignal,
 ): Promise<boolean> {
-  const { context, client, ask, signal, onWait, stopWaiting, pendingPrompt } = following;
+  const { context, client, ask, secrets, signal, onWait, stopWaiting, pendingPrompt } = following;
   const { surroundings, paint } = context;
   const lines = linePrinter(following);
   let from = 0;
   let tail: string | undefined;
   const printPage = async (waitSeconds: number, until?: AbortSignal): Promise<Page> => {
     const gone = AbortSignal.any([signal, until].filter((one) => one !== undefined));
-    const question = () => client.outputPage(run, { from, waitSeconds, signal: gone });
+    const question = () => client.outputPage(run, { from, secrets, waitSeconds, signal: gone });
     const page = await ask(question, gone).catch((error: unknown): Page => {
       if (!until?.aborted) throw error;
       return { items: [], isPending: true };

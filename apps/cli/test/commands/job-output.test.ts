@@ -58,6 +58,19 @@ describe("a Job's output", () => {
     expect((await running).err).toBe(err);
   });
 
+  it("has its secrets in mesh run and with --show-secrets, and nowhere else", async () => {
+    await server.client.setSecret("default", "db", { value: "plum-kettle-77" });
+    const manifest = { name: "dump", image: "x", secrets: [{ name: "db" }] };
+    const running = server.mesh(["run", "-f", "-"], JSON.stringify(manifest));
+    await runNextTask(server.client, { node: "n1", exitCode: 0, output: "+ plum-kettle-77\npl" });
+    expect((await running).out).toBe("+ plum-kettle-77\npl");
+    expect((await written("logs dump --show-secrets")).out).toBe("+ plum-kettle-77\npl\n");
+    for (const line of ["logs dump", "logs dump -f", "logs dump --tail 2"]) {
+      expect(await written(line)).toEqual({ out: "+ [redacted]\npl\n", err: "", exitCode: 0 });
+    }
+    expect((await written("describe job dump")).out).toContain("+ [redacted]");
+  });
+
   let count = 0;
   /** Runs a Job that succeeds after printing these pieces. Returns its name, and what `run` did. */
   async function printing(...printed: readonly { text: string; cut?: number; number?: number }[]) {

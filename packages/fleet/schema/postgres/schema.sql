@@ -87,6 +87,18 @@ create table fleet_steps (
   primary key (step)
 );
 
+create table former_secrets (
+  id bigint not null generated always as identity,
+  namespace text not null,
+  name text not null,
+  key text not null,
+  value text not null,
+  replaced_at bigint not null,
+  used_at bigint not null,
+  primary key (id)
+);
+create index former_secrets_key on former_secrets (namespace, name, key);
+
 create table happenings (
   id bigint not null generated always as identity,
   schedule_uid text not null,
@@ -152,6 +164,13 @@ create table messages (
 );
 create index messages_next on messages (receiver, next_at) where count > 0;
 create index messages_taken on messages (next_at) where count = 0;
+
+create table module_secrets (
+  module text not null,
+  name text not null,
+  key text not null,
+  primary key (module, name, key)
+);
 
 create table modules (
   name text not null,

@@ -129,6 +129,17 @@ create table mesh_fleet_steps (
   step int primary key
 );
 
+create table mesh_former_secrets (
+  id integer primary key autoincrement,
+  namespace text not null,
+  name text not null,
+  key text not null,
+  value text not null,
+  replaced_at bigint not null,
+  used_at bigint not null
+);
+create index mesh_former_secrets_key on mesh_former_secrets (namespace, name, key);
+
 create table mesh_happenings (
   id integer primary key autoincrement,
   schedule_uid text not null,
@@ -246,6 +257,13 @@ create table mesh_messages (
 );
 create index mesh_messages_next on mesh_messages (receiver, next_at) where count > 0;
 create index mesh_messages_taken on mesh_messages (next_at) where count = 0;
+
+create table mesh_module_secrets (
+  module text not null,
+  name text not null,
+  key text not null,
+  primary key (module, name, key)
+);
 
 create table mesh_modules (
   name text primary key,

@@ -74,6 +74,21 @@ export const MIGRATIONS: readonly Migration[] = [
       owner text not null, namespace text not null, kind text not null, name text not null,
       id text not null, primary key (owner, namespace, kind, name))`,
   ],
+  // Output hides the values that secrets once had, and the secrets that a module once named.
+  // `used_at` is the last time at which a run may have had the value.
+  (names) => {
+    const { type, suffix } = dialectOf(names).generatedId;
+    return [
+      `create table ${names.of("former_secrets")} (
+        id ${type} primary key ${suffix},
+        namespace text not null, name text not null, key text not null, value text not null,
+        replaced_at bigint not null, used_at bigint not null)`,
+      names.index("former_secrets_key", "former_secrets", "(namespace, name, key)"),
+      `create table ${names.of("module_secrets")} (
+        module text not null, name text not null, key text not null,
+        primary key (module, name, key))`,
+    ];
+  },
 ];
 
 /** Brings the fleet's tables up to date. */

@@ -17,6 +17,7 @@ import {
 import { insertRows, unqualified } from "../db/rows.ts";
 import { CONTAINER_RUN } from "../db/tables.ts";
 import { storeReportedOutput } from "../jobs/logs.ts";
+import { maskReports } from "../masking/run-masks.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, parseTaskId } from "../model/job-ids.ts";
 import { demandOf } from "../model/job-spec.ts";
@@ -37,8 +38,9 @@ type ContainerReport = Exclude<Report, TaskReport>;
  * nothing, so resending them would not help.
  */
 export async function acceptReports(fleet: Fleet, request: ReportsRequest): Promise<ReportsAnswer> {
-  const { node, reports } = request;
+  const { node } = request;
   await requireOwnAgent(fleet, request);
+  const reports = await maskReports(fleet, request.reports);
   const tasks = reports.filter((report) => report.kind === "task");
   const containers = reports.filter((report) => report.kind !== "task");
   // A reader that sees a run's end must already see whether more output follows.

@@ -116,9 +116,12 @@ function requireHarmless(request: FastifyRequest): void {
   const { revealsSecrets, allowsPreview } = request.routeOptions.config;
   if (isRead(request) && !revealsSecrets) return;
   if (allowsPreview && (request.query as { preview?: unknown }).preview === "true") return;
-  const action = isRead(request) ? "read secret values" : "make changes";
-  const message = `the token of ${actorOf(request.caller)} is read-only and cannot ${action}`;
-  throw refusal(403, "auth.read-only", message, "use a token with full access");
+  throw readOnlyRefusal(request.caller, isRead(request) ? "read secret values" : "make changes");
+}
+
+export function readOnlyRefusal(caller: Caller, action: string): Error {
+  const message = `the token of ${actorOf(caller)} is read-only and cannot ${action}`;
+  return refusal(403, "auth.read-only", message, "use a token with full access");
 }
 
 /** Compares with every token, each in constant time, to prevent timing attacks. */

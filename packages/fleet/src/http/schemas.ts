@@ -156,6 +156,8 @@ export const outputQuery = v.strictObject({
   limit: v.optional(whole(1, 100), "100"),
   cursor,
   waitSeconds: v.optional(whole(0, 25), "0"),
+  /** The default is `hide` for a read-only token, which cannot ask for `show`. */
+  secrets: v.optional(v.picklist(["hide", "show"])),
 });
 
 /** The scheduler checks the value of an instant, and explains what is wrong with it. */

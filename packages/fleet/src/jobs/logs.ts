@@ -5,6 +5,9 @@ import { fromRow, insertRows, selectList, unqualified } from "../db/rows.ts";
 import { OUTPUT, OUTPUT_SIZE } from "../db/tables.ts";
 import { format1KeyOf } from "../db/upgraded-database.ts";
 import { refusal } from "../errors/api-error.ts";
+import { CHUNK, maskOutput } from "../masking/masked-output.ts";
+import { masksOf } from "../masking/run-masks.ts";
+import type { Chunk, SecretMask } from "../masking/secret-mask.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { parseTaskId } from "../model/job-ids.ts";
 import { OUTPUT_LIMITS, type OutputLimits } from "../model/settings.ts";
@@ -195,10 +198,8 @@ async function readSizes(
   return (await exec(text, [of])) as ChunkSize[];
 }
 
-const pieceOf = (row: Row): OutputPiece => {
-  const { number, at, text, cut } = fromRow<OutputPiece>(OUTPUT, row);
-  return { number, at, text, ...(cut === undefined ? {} : { cut }) };
-};
+const chunkOf = (row: Row): Chunk => fromRow<Chunk>(CHUNK, row);
+const pieceOf = ({ isTail: _, ...piece }: Chunk): OutputPiece => piece;
 
 /** Returns a run's output from a chunk on, waiting up to `waitSeconds` for the first. */
 async function readOutput(
@@ -210,15 +211,15 @@ async function readOutput(
     readonly waitSeconds: number;
     readonly signal?: AbortSignal | undefined;
   },
-): Promise<readonly OutputPiece[]> {
-  const text = `select ${selectList(OUTPUT)} from ${database.table("output")}
+): Promise<readonly Chunk[]> {
+  const text = `select ${selectList(CHUNK)} from ${database.table("output")}
     where of_run = $1 and number >= cast($2 as bigint) order by number limit $3`;
   const pieces = await waits.until({
     topic: "output",
     seconds: options.waitSeconds,
     async read() {
       const rows = await database.exec(text, [of, options.from, options.limit]);
-      return rows.length === 0 ? undefined : rows.map(pieceOf);
+      return rows.length === 0 ? undefined : rows.map(chunkOf);
     },
     signal: options.signal,
   });
@@ -244,15 +245,23 @@ async function requireOwner(database: Fleet["database"], run: string): Promise<v
 
 const PIECES = pager("output pieces", keyNumber);
 
+/** A page of a run's output, exactly as it was printed unless `hidesSecrets` is set. */
 export async function readOutputPage(
   fleet: Fleet,
   run: string,
-  query: PageQuery & Parameters<typeof readOutput>[2],
+  query: PageQuery & Parameters<typeof readOutput>[2] & { readonly hidesSecrets: boolean },
 ): Promise<Page<OutputPiece> & { readonly isPending?: boolean; readonly tail?: string }> {
   const from = Math.max(query.from, (PIECES.after(query) ?? -1) + 1);
+  const readMask = async () => (query.hidesSecrets ? await maskOf(fleet, run) : undefined);
   const readPage = async (waitSeconds: number): Promise<Page<OutputPiece>> => {
     const options = { ...query, from, waitSeconds, limit: query.limit + 1 };
-    return PIECES.page(await readOutput(fleet, run, options), query, ({ number }) => number);
+    const chunks = await readOutput(fleet, run, options);
+    // The secrets are read after the chunks, because a run can get a new one during the wait.
+    const mask = await readMask();
+    const pieces = mask
+      ? await maskOutput(fleet, { run, mask, from }, chunks)
+      : chunks.map(pieceOf);
+    return PIECES.page(pieces, query, ({ number }) => number);
   };
   const page = await readPage(query.waitSeconds);
   if (page.items.length > 0) return page;
@@ -260,12 +269,19 @@ export async function readOutputPage(
   if (lastNumber < from) return { items: [] };
   // The announced chunks may have arrived between the two queries.
   const again = await readPage(0);
-  return again.items.length > 0 ? again : { items: [], isPending: true, ...(tail && { tail }) };
+  if (again.items.length > 0) return again;
+  const shown = tail && ((await readMask())?.text(tail) ?? tail);
+  return { items: [], isPending: true, ...(shown && { tail: shown }) };
+}
+
+async function maskOf(fleet: Fleet, run: string): Promise<SecretMask | undefined> {
+  return (await masksOf(fleet, [run])).get(run);
 }
 
 /**
- * Returns a run's output, without the middle if it exceeds `limit` chunks or `maxCharacters`. The
- * first and last chunk are always whole. An empty placeholder follows if the node has more to send.
+ * Returns a run's output without its secrets, and without the middle if it exceeds `limit` chunks
+ * or `maxCharacters`. The first and last chunk are always there. An empty placeholder follows if
+ * the node has more to send.
  */
 export async function readShownOutput(
   fleet: Fleet,
@@ -283,18 +299,23 @@ export async function readShownOutput(
   const [from, to] = [middle[0]?.number ?? -1, middle.at(-1)?.number ?? -1];
   const number = (sizes.at(-1)?.number ?? -1) + 1;
   const rows = await database.exec(
-    `select ${selectList(OUTPUT)} from ${database.table("output")}
+    `select ${selectList(CHUNK)} from ${database.table("output")}
       where of_run = $1 and number not between $2 and $3 and number <= $4 order by number`,
     [run, from, to, number - 1],
   );
-  const stored = rows.map(pieceOf);
+  const chunks = rows.map(chunkOf);
+  const mask = await maskOf(fleet, run);
+  const stored = mask
+    ? await maskOutput(fleet, { run, mask, from: 0 }, chunks)
+    : chunks.map(pieceOf);
   const omitted = middle.reduce((sum, { length, cut }) => sum + length + Number(cut ?? 0), 0);
   const afterGap = omitted > 0 ? stored.find((piece) => piece.number > to) : undefined;
   const pieces = stored.map((piece) =>
     piece === afterGap ? { ...piece, cut: omitted + (piece.cut ?? 0) } : piece,
   );
   if (lastNumber < number) return pieces;
-  return [...pieces, { number, at: fleet.scheduler.now(), text: "", isPending: true, tail }];
+  const pending = { isPending: true, tail: mask?.text(tail) ?? tail };
+  return [...pieces, { number, at: fleet.scheduler.now(), text: "", ...pending }];
 }
 
 /** The chunks to omit if there is too much. The start and the end get half of each limit. */
@@ -324,14 +345,15 @@ async function readAnnouncement(
   return { lastNumber: Number(row?.last_number ?? -1), tail: String(row?.tail ?? "") };
 }
 
-/** The last characters that each of these runs has printed. */
+/** The last characters that each of these runs has printed, without its secrets. */
 export async function outputTails(
-  { database }: Fleet,
+  fleet: Fleet,
   runs: readonly string[],
   length = TAIL_CHARACTERS,
 ): Promise<ReadonlyMap<string, string>> {
+  const { database } = fleet;
   const output = database.table("output");
-  const text = `select i."of" as "of", o.text, s.tail from ${database.rows(RUN)} i
+  const text = `select i."of" as "of", ${selectList(CHUNK, "o")}, s.tail from ${database.rows(RUN)} i
     left join ${database.table("output_sizes")} s on s.of_run = i."of"
     left join ${output} o on o.of_run = i."of" and s.tail is null
       and o.number > (select max(m.number) from ${output} m where m.of_run = i."of") - 20
@@ -339,10 +361,26 @@ export async function outputTails(
     order by o.number`;
   const items = runs.map((of) => ({ of }));
   const rows = items.length === 0 ? [] : await database.exec(text, [{ columns: RUN, items }]);
+  const byRun = Map.groupBy(rows, ({ of }) => of as string);
+  const masks = await masksOf(fleet, [...byRun.keys()]);
   const tails = new Map<string, string>();
-  for (const row of rows) {
-    const { of, text: part, tail } = row as { of: string; text: string; tail: string | null };
-    tails.set(of, tail ?? `${tails.get(of) ?? ""}${part}`.slice(-length));
+  for (const [run, own] of byRun) {
+    const mask = masks.get(run);
+    const announced = own[0]?.tail as string | null;
+    if (announced !== null) {
+      tails.set(run, mask?.text(announced) ?? announced);
+      continue;
+    }
+    const chunks = own.map(chunkOf);
+    const from = chunks[0]?.number ?? 0;
+    const pieces = mask ? await maskOutput(fleet, { run, mask, from }, chunks) : chunks;
+    tails.set(
+      run,
+      pieces
+        .map((piece) => piece.text)
+        .join("")
+        .slice(-length),
+    );
   }
   return tails;
 }

@@ -25,7 +25,7 @@ import {
   saveHold,
 } from "./hold.ts";
 import { nodeEvent, requireNode } from "./registry.ts";
-import { missingStepSecrets } from "./step-secrets.ts";
+import { missingStepSecrets, noteNamedSecrets } from "./step-secrets.ts";
 
 interface Module {
   readonly manifest: ModuleManifest;
@@ -104,6 +104,7 @@ async function refreshDeclaration(
   const endsHold = hold !== undefined && (overridesHold || differences(hold, fresh)?.length === 0);
   if (endsHold) await saveHold(fleet, node, undefined, exec);
   else if (isSameJson({ ...declaration, generation }, fresh)) return false;
+  await noteNamedSecrets(fleet, exec, [...(declaration.modules ?? []), ...fresh.modules]);
   const next = Math.max(generation, endsHold ? (hold.agent?.generation ?? 0) : 0) + 1;
   await exec(statements(fleet).declare, [
     node,

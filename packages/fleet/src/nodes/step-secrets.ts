@@ -1,16 +1,18 @@
 import { createHash } from "node:crypto";
 import type { Diagnostic, HostDeclaration, ModuleManifest } from "@mesh/declaration";
 import type { PollAnswer } from "@mesh/protocol";
-import type { Columns } from "@mesh/scheduler/control-plane";
+import type { Columns, Exec } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";
+import { insertRows } from "../db/rows.ts";
 import type { NodeRecord } from "../db/tables.ts";
 import type { Fleet } from "../model/fleet.ts";
-import { STEP_NAMESPACE } from "../model/secret-references.ts";
+import { type SecretReferences, STEP_NAMESPACE } from "../model/secret-references.ts";
 import { asVariable, missingSecrets } from "../resources/secrets.ts";
 
 // The secrets of modules' steps. A declaration has their names, and the values travel beside it.
 
 const NAME: Columns = [["name", "name", "text"]];
+const MODULE_SECRET: Columns = [["module", "module", "text"], ...NAME, ["key", "key", "text"]];
 
 type Secret = NonNullable<PollAnswer["stepSecrets"]>["secrets"][number];
 
@@ -20,13 +22,46 @@ export async function stepSecretsOf(
   { declaration, hold }: NodeRecord,
 ): Promise<PollAnswer["stepSecrets"]> {
   if (hold !== undefined) return undefined;
-  const { modules = [] } = readStored<Partial<HostDeclaration>>(declaration, {});
-  const named = modules
-    .flatMap(({ resources = [] }) => resources)
-    .flatMap((one) => (one.type === "container" && one.secrets) || []);
+  const named = namedIn(modulesOf(declaration));
   if (named.length === 0) return undefined;
   const secrets = await withValues(fleet, named);
   return { revision: createHash("sha256").update(JSON.stringify(secrets)).digest("hex"), secrets };
+}
+
+/** Records which secrets these modules name, because their steps' output outlasts an edit. */
+export async function noteNamedSecrets(
+  { database }: Fleet,
+  exec: Exec,
+  modules: HostDeclaration["modules"],
+): Promise<void> {
+  const items = namedIn(modules);
+  if (items.length === 0) return;
+  const insert = insertRows(database, database.table("module_secrets"), MODULE_SECRET);
+  await exec(`${insert} on conflict do nothing`, [{ columns: MODULE_SECRET, items }]);
+}
+
+/** The secrets that a module names on this node, or has named in any earlier declaration. */
+export async function secretsEverNamed(
+  { database }: Fleet,
+  { declaration }: NodeRecord,
+  module: string,
+): Promise<SecretReferences> {
+  const text = `select name, key from ${database.table("module_secrets")} where module = $1`;
+  const noted = (await database.exec(text, [module])) as unknown as SecretReferences;
+  return [...noted, ...namedIn(modulesOf(declaration)).filter((one) => one.module === module)];
+}
+
+const modulesOf = (declaration: string): HostDeclaration["modules"] =>
+  readStored<Partial<HostDeclaration>>(declaration, {}).modules ?? [];
+
+function namedIn(
+  modules: HostDeclaration["modules"],
+): readonly Readonly<Record<"module" | "name" | "key", string>>[] {
+  return modules.flatMap(({ module, resources = [] }) =>
+    resources
+      .flatMap((one) => (one.type === "container" && one.secrets) || [])
+      .map(({ name, key }) => ({ module, name, key })),
+  );
 }
 
 /** A warning for each secret that a step names and that does not exist. */

@@ -1,66 +1,30 @@
 import { stripVTControlCharacters } from "node:util";
-import { hideSecrets, isSecretVariable } from "@mesh/input";
+import { hideSecrets, isSecretVariable, knownValueFinder, maskRanges } from "@mesh/input";
 import type { JobState } from "@mesh/jobs";
 import type { NodeRecord } from "../db/tables.ts";
+import { MASK } from "../masking/secret-mask.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { STEP_NAMESPACE } from "../model/secret-references.ts";
 import { containersOf } from "../nodes/registry.ts";
 import type { Step } from "./alert-rule.ts";
 
 /** Shorter values, such as `1`, are removed only where they are a whole word. */
-const MIN_LENGTH = 4;
-const MASK = "[redacted]";
-const WORD = /[\p{L}\p{N}]/u;
+const LENGTHS = { minLength: 1, minPartLength: 4 };
 
 /**
- * The text without these values, their single lines, or their JSON, URL and base64 encodings, and
- * without what it labels as a password. The text may be the tail of a longer one, so a value that
- * is cut off at its start is removed too.
+ * The text without these values in any spelling, and without what it labels as a password. The text
+ * may be the tail of a longer one, so a value that is cut off at its start is removed too.
  */
 export function redact(raw: string, values: readonly string[]): string {
   // Colour codes within a value, as from grep, would hide it here but not from a reader.
   const text = stripVTControlCharacters(raw);
-  // Marking first keeps one value from breaking up another that overlaps it.
-  const isHidden = new Uint8Array(text.length);
-  for (const value of new Set(values.flatMap(formsOf))) {
-    for (let at = text.indexOf(value); at !== -1; at = text.indexOf(value, at + 1)) {
-      const end = at + value.length;
-      const isInWord = WORD.test(text.charAt(at - 1) + text.charAt(end));
-      if (value.length >= MIN_LENGTH || !isInWord) isHidden.fill(1, at, end);
-    }
-    for (let length = Math.min(value.length, text.length); length >= MIN_LENGTH; length -= 1) {
-      if (!text.startsWith(value.slice(-length))) continue;
-      isHidden.fill(1, 0, length);
-      break;
-    }
-  }
-  let result = "";
-  for (let at = 0; at < text.length; at += 1) {
-    if (!isHidden[at]) result += text[at];
-    else if (!isHidden[at - 1]) result += MASK;
-  }
+  const ranges = knownValueFinder(values, LENGTHS)(text, { isCutAtStart: true });
   // A plain word after a colon continues a sentence, as in "invalid token: expired".
   const isProse = (value: string, before: string): boolean =>
     /:\s+$/.test(before) && /^\p{L}+[.,:]?$/u.test(value);
   const hide = (value: string, before: string): string =>
     isProse(value, before) || value.includes(MASK) ? value : MASK;
-  return hideSecrets(result, hide).text;
-}
-
-function formsOf(value: string): readonly string[] {
-  const bytes = Buffer.from(value);
-  return [
-    ...value.split(/[\r\n]+/).map((line) => line.trim()),
-    JSON.stringify(value).slice(1, -1),
-    encodeURIComponent(bytes.toString()),
-    bytes.toString("base64").replace(/=+$/, ""),
-    ...[0, 1, 2].map((skipped) => base64Within(bytes.subarray(skipped))),
-  ].filter((form) => form.trim() !== "");
-}
-
-/** What is sure to appear where the bytes are part of a longer encoding, as in Basic auth. */
-function base64Within(bytes: Buffer): string {
-  return bytes.length < 6 ? "" : bytes.toString("base64", 0, bytes.length - (bytes.length % 3));
+  return hideSecrets(maskRanges(text, ranges, MASK), hide).text;
 }
 
 interface Values {

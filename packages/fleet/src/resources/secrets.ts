@@ -8,6 +8,7 @@ import { refusal } from "../errors/api-error.ts";
 import type { NewEvent } from "../events/feed.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { DEFAULT_KEY, type SecretReferences } from "../model/secret-references.ts";
+import { keepFormerValue } from "./former-secrets.ts";
 import { requireNamespace } from "./namespaces.ts";
 import { usersOfSecret } from "./secret-users.ts";
 
@@ -138,6 +139,7 @@ export async function writeSecret(
   await database.transact(async (exec) => {
     await deleteKeys(fleet, exec, namespace, { name, keys: removed });
     for (const [key, value] of Object.entries(values)) {
+      await keepFormerValue(fleet, exec, { namespace, name, key }, value);
       await exec(
         `insert into ${secrets} (namespace, name, key, value, updated_at)
           values ($1, $2, $3, $4, $5)
@@ -210,14 +212,17 @@ async function requireUnused(fleet: Fleet, namespace: string, secret: SecretKeys
 }
 
 async function deleteKeys(
-  { database }: Fleet,
+  fleet: Fleet,
   exec: Exec,
   namespace: string,
   { name, keys }: SecretKeys,
 ): Promise<void> {
-  const text = `delete from ${database.table("secrets")}
+  const text = `delete from ${fleet.database.table("secrets")}
     where namespace = $1 and name = $2 and key = $3`;
-  for (const key of keys) await exec(text, [namespace, name, key]);
+  for (const key of keys) {
+    await keepFormerValue(fleet, exec, { namespace, name, key });
+    await exec(text, [namespace, name, key]);
+  }
 }
 
 function secretEvent(

@@ -11,6 +11,7 @@ import {
   triggerCronJob,
 } from "../cronjobs/manage.ts";
 import { readRuns } from "../cronjobs/runs.ts";
+import { isReadOnly, readOnlyRefusal } from "../http/auth.ts";
 import { type Routes, signalOf } from "../http/context.ts";
 import {
   applyCronJobQuery,
@@ -102,9 +103,12 @@ export const jobRoutes: Routes = (app) => {
 
   app.get<{ Params: { run: string } }>(
     "/v1/output/:run",
-    async ({ fleet, params, query }, reply) => {
-      const options = { ...parseInput(outputQuery, query), signal: signalOf(reply) };
-      return readOutputPage(fleet, params.run, options);
+    async ({ fleet, caller, params, query }, reply) => {
+      const { secrets, ...page } = parseInput(outputQuery, query);
+      if (secrets === "show" && isReadOnly(caller))
+        throw readOnlyRefusal(caller, "read secret values");
+      const hidesSecrets = secrets === "hide" || isReadOnly(caller);
+      return readOutputPage(fleet, params.run, { ...page, hidesSecrets, signal: signalOf(reply) });
     },
   );
 

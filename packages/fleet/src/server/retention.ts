@@ -6,6 +6,7 @@ import type { FleetSettings, OutputLimits } from "../model/settings.ts";
 import { type LatestContainerRun, latestContainerRuns } from "../nodes/latest-runs.ts";
 import { abandonOrphanedRuns } from "../nodes/open-runs.ts";
 import { forgetReceivers } from "../notifications/notifier.ts";
+import { pruneFormerValues } from "../resources/former-secrets.ts";
 import { UNLIMITED_DAYS } from "../upgrade/convert-jobs.ts";
 import type { ServerConfig } from "./config.ts";
 
@@ -36,6 +37,7 @@ export function pruner(fleet: Fleet): () => Promise<number> {
 async function prune(fleet: Fleet): Promise<number> {
   await forgetReceivers(fleet);
   await abandonOrphanedRuns(fleet);
+  await pruneFormerValues(fleet);
   const now = fleet.scheduler.now();
   const isMore = [await fleet.feed.prune(), await pruneContainerRuns(fleet)];
   return isMore.includes(true) ? now : now + HOUR;

@@ -27,6 +27,7 @@ interface Options {
   readonly since?: string;
   readonly tail?: string;
   readonly follow: boolean;
+  readonly showSecrets: boolean;
 }
 
 const kinds = ["jobs", "cronjobs", "modules"] as const;
@@ -50,6 +51,7 @@ export function addLogsCommand(program: Command, surroundings: Surroundings): vo
     .option("--since <time>", "only output since this time, as 10m, 18:00, yesterday or RFC 3339")
     .option("--tail <n>", "only the last n lines of the output so far")
     .option("-f, --follow", "stream the logs until the run finishes, across retries", false)
+    .option("--show-secrets", "print the exact output, with its secrets; needs full access", false)
     .addHelpText("after", "\nThe kind can be omitted for a run, or if the name is unique.")
     .addHelpText(
       "after",
@@ -89,7 +91,8 @@ export function addLogsCommand(program: Command, surroundings: Surroundings): vo
       );
       const ask: Ask = options.follow ? createRetry(context) : (question) => question();
       const { client } = context;
-      const following = { context, client, ask, since, ...destination };
+      const secrets = options.showSecrets ? "show" : "hide";
+      const following = { context, client, ask, since, secrets, ...destination } as const;
       const tail = count === undefined ? undefined : createTail(count, destination);
       const tailing = tail && { ...tail, onCaughtUp: tail.flush };
       await printLogs({ ...following, ...tailing }, options.follow);
