@@ -102,7 +102,7 @@ const layers = {
     "problems webhooks",
     "cronjobs dispatch",
     "jobs",
-    "placement",
+    "masking placement",
     "nodes",
     "resources",
     "admission",

@@ -353,7 +353,8 @@ export async function outputTails(
 ): Promise<ReadonlyMap<string, string>> {
   const { database } = fleet;
   const output = database.table("output");
-  const text = `select i."of" as "of", ${selectList(CHUNK, "o")}, s.tail from ${database.rows(RUN)} i
+  const text = `select i."of" as "of", ${selectList(CHUNK, "o")}, s.tail
+    from ${database.rows(RUN)} i
     left join ${database.table("output_sizes")} s on s.of_run = i."of"
     left join ${output} o on o.of_run = i."of" and s.tail is null
       and o.number > (select max(m.number) from ${output} m where m.of_run = i."of") - 20

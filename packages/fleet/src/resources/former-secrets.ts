@@ -38,7 +38,8 @@ export async function readValues(
 ): Promise<readonly string[]> {
   if (only?.length === 0) return [];
   const items = only?.map(({ name, key = DEFAULT_KEY }) => ({ name, key }));
-  const isNamed = `(s.name, s.key) in (select i."name", i."key" from ${database.rows(REFERENCE)} i)`;
+  const isNamed = `(s.name, s.key) in
+    (select i."name", i."key" from ${database.rows(REFERENCE)} i)`;
   const [rows, where, after] =
     items === undefined
       ? [[], "s.namespace = $1", "$2"]

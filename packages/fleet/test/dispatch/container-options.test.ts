@@ -54,7 +54,7 @@ describe("an agent", () => {
     expect(await fleet.scheduler.assignments.backlog()).toMatchObject([{ work: PLAIN_KIND }]);
     const [task] = await host.tasks();
     expect(task?.work.secrets).toEqual([{ name: "pgpass", value: values.password }]);
-    expect(task?.work.secretEnvironment).toEqual({ PGUSER: "app", PGPASSWORD: values.password });
+    expect(task?.work.secretEnvironment).toEqual({ PGUSER: "app", PGPASSWORD: "a=$b" });
   });
 
   it("gets no limits that equal the requests", async () => {

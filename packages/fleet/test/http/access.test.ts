@@ -55,7 +55,7 @@ async function startWorld({ isOnDisk = false } = {}) {
   const host = hostOf({ ...bench, mesh: clientOf(nodeToken) });
   await clientOf(nodeToken).register(nodeWithVolumes("a"));
   await leaveClaim({ mesh }, host, "data");
-  await mesh.setSecret("default", "key", { value: SECRET });
+  for (const name of ["key", "spare"]) await mesh.setSecret("default", name, { value: SECRET });
   await mesh.createJob("default", { ...job("once"), secrets: [{ name: "key" }] });
   await mesh.applyCronJob("default", minutely, { owner: "git" });
   for (const name of ["held", "free"]) await mesh.applyModule(moduleOf(name));
@@ -87,7 +87,7 @@ const NAMES: Record<string, string> = {
   schedules: "report",
   modules: "held",
   nodes: "a",
-  secrets: "key",
+  secrets: "spare",
   claims: "data",
 };
 
