@@ -127,6 +127,7 @@ export function createTestScheduler<W extends WorkByName>(
       definitions.declare(runtime.emit),
       presenceOf(runtime, { ...presence, works: works() }).beat(),
     ]);
+  definitions.follow();
   let declared = store.open().then(declare);
   const ready = (): Promise<Runtime> => declared.then(() => runtime);
   const idleWorkers: Worker[] = [];

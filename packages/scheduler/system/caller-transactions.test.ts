@@ -90,9 +90,9 @@ describe.runIf(serverUrl)("a call with a transaction", () => {
     expect(await ids()).toEqual([]);
   });
 
-  it("sends a plain enqueue at once, as one statement", async () => {
-    const { client, enqueue, ids } = await setUp();
-    await ids();
+  it("sends a worker's plain enqueue at once, as one statement", async () => {
+    const { scheduler, client, enqueue, ids } = await setUp();
+    await scheduler.start();
     await client.query("begin");
     const query = vi.spyOn(client, "query");
     await Promise.all([enqueue("a"), client.query("commit")]);

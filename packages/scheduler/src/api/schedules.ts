@@ -145,7 +145,9 @@ export function scheduleCalls(
       const edited = await applySchedule(runtime, cronJob, namespaceOf(options), mode);
       const { outcome, warnings, passedOver } = edited as Applied;
       const { work } = cronJob.jobTemplate;
-      await runtime.definitions?.refresh([work], transaction)?.catch(ignoreEnded);
+      if (!runtime.definitions?.handlers.has(work)) {
+        await runtime.definitions?.refresh([work], transaction)?.catch(ignoreEnded);
+      }
       const unknown = unknownHandler(work, runtime.definitions?.names() ?? []);
       return { outcome, warnings: [...warnings, ...unknown], ...(passedOver && { passedOver }) };
     },

@@ -78,6 +78,8 @@ export function definitionsOf(
   let queueNames = handlersByQueueName(own.records);
   let readAt = -Infinity;
   let reading: Promise<void> | undefined;
+  /** The workers of this process, which keep the stored records current with `declare`. */
+  const followers = new Set<object>();
   const keep = (records: readonly HandlerRecord[]): undefined => {
     stored = defaultsByWork(records);
     storedHooks = worksWithHook(records);
@@ -93,6 +95,10 @@ export function definitionsOf(
     }
     return [...byName.values()];
   };
+  const adopt = (records: readonly HandlerRecord[]): void => {
+    keep(records);
+    directory = queueDirectory(complete(records));
+  };
   const read = async (transaction?: unknown): Promise<void> =>
     keep(await flow.handlers(transaction));
   /**
@@ -103,8 +109,12 @@ export function definitionsOf(
     const defaults = handlers.has(job.work) ? undefined : own.described.get(job.work)?.defaults;
     return defaults === undefined ? job : mergeDefaults(job, storablePolicy(defaults));
   };
+  const hasOwnDefaults = (name: string): boolean =>
+    handlers.has(name) && own.described.get(name)?.defaults !== undefined;
+  const defaultsOf: Definitions["defaultsOf"] = (name) =>
+    (hasOwnDefaults(name) ? own.defaults : stored).get(name);
   const isKnown = (name: string): boolean =>
-    handlers.has(name) ||
+    (followers.size > 0 ? handlers.has(name) : hasOwnDefaults(name)) ||
     performance.now() - readAt < (stored.has(name) ? CACHE_MS : UNKNOWN_CACHE_MS);
   return {
     handlers,
@@ -140,7 +150,9 @@ export function definitionsOf(
       return output instanceof Promise ? output : undefined;
     },
     refresh(works, transaction) {
-      if (works?.every(isKnown)) return undefined;
+      // Outside a worker only calls read, and a later call must not overtake one that waits.
+      const keepsOrder = followers.size === 0 && transaction === undefined;
+      if (works?.every(isKnown)) return keepsOrder ? reading : undefined;
       // Read within the caller's transaction, not through a shared read: that transaction may hold
       // the pool's last connection.
       if (transaction !== undefined) {
@@ -154,15 +166,20 @@ export function definitionsOf(
     },
     withDefaults(given) {
       const job = withContract(given);
-      const defaults = (handlers.has(job.work) ? own.defaults : stored).get(job.work);
+      const defaults = defaultsOf(job.work);
       return defaults === undefined ? job : mergeDefaults(job, defaults);
     },
     awaitsDefaults(job) {
-      if (handlers.has(job.work) || stored.has(job.work)) return undefined;
+      if (hasOwnDefaults(job.work) || stored.has(job.work)) return undefined;
       return withContract(job).backoffLimit === undefined ? "all" : "exceptBackoffLimit";
     },
     declares: () => declaredBy(own.records),
-    defaultsOf: (name) => own.defaults.get(name),
+    defaultsOf,
+    follow() {
+      const follower = {};
+      followers.add(follower);
+      return () => void followers.delete(follower);
+    },
     limitsOf: (name) => JSON.parse(directory.find(name).limits ?? "{}"),
     hasOnFailed: (name) => (handlers.has(name) ? own.hooks : storedHooks).has(name),
     names: () => [...new Set([...handlers.keys(), ...own.described.keys(), ...stored.keys()])],
@@ -183,7 +200,7 @@ export function definitionsOf(
     async declare(emit, select = async (owned) => ({ owned })) {
       if (own.records.length === 0) return;
       const found = await flow.handlers();
-      directory = queueDirectory(complete(found));
+      adopt(found);
       const before = new Map(found.map((record) => [record.work, record]));
       const differs = (record: HandlerRecord): boolean => {
         const other = before.get(record.work);
@@ -210,7 +227,7 @@ export function definitionsOf(
       if (changed.length === 0) return;
       await flow.saveHandlers(changed);
       const others = found.filter(({ work }) => !changed.some((one) => one.work === work));
-      directory = queueDirectory(complete([...others, ...changed]));
+      adopt([...others, ...changed]);
       for (const record of changed) {
         const { work } = record;
         const other = before.get(work);

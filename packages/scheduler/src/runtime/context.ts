@@ -153,14 +153,22 @@ export interface Definitions {
   nameOf(work: unknown): unknown;
   /** The Job, template or filter with a name as its `work`. An error begins with `where`. */
   withName<T>(fields: T, where?: string): T;
-  /** Reads the stored handlers, unless these works are given and known well enough. */
+  /**
+   * Reads the stored handlers, unless these works are given and known well enough. Without a worker
+   * or a transaction, it also waits for a read in progress.
+   */
   refresh(works?: readonly string[], transaction?: unknown): Promise<void> | undefined;
   /** The Job or template with its handler's defaults in the fields that it leaves out. */
   withDefaults<T extends { readonly work: string }>(job: T): T;
   /** What this process declares, for its entry among the workers. */
   declares(): Declared;
-  /** The defaults of a handler of this process. */
+  /** The `defaults` of this process's definition, or else those that a worker has stored. */
   defaultsOf(work: string): JobDefaults | undefined;
+  /**
+   * Tells that a worker calls `declare` after each change, so that `refresh` need not read for this
+   * process's handlers. Returns a function that ends this.
+   */
+  follow(): () => void;
   /** That fact of a new Job. Undefined if a worker is known to have declared its handler. */
   awaitsDefaults(job: Pick<WorkSpec, "work" | "backoffLimit">): JobFacts["awaitsDefaults"];
   /** The limits in force for a queue, or for a handler's queue, as of the last `declare`. */

@@ -63,12 +63,16 @@ export function workerOptions(
 export function startEnlisted(runtime: Runtime, options: WorkerOptions): EnlistedWorker {
   const worker = startWorker(runtime, options);
   const loop = startLoop(runtime, worker.reconcile);
+  const unfollow = runtime.definitions?.follow();
   const trimmer = startTrimmer(runtime);
   return {
     ...worker,
     reconcileSoon: loop.wake,
     stop: (drainMs) =>
-      worker.stop(drainMs).finally(() => Promise.all([loop.stop(), trimmer.stop()])),
+      worker.stop(drainMs).finally(() => {
+        unfollow?.();
+        return Promise.all([loop.stop(), trimmer.stop()]);
+      }),
   };
 }
 

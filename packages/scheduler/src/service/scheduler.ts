@@ -94,6 +94,9 @@ export function createScheduler<W extends WorkByName>(options: SchedulerOptions<
   const onCancelled = (): void => running?.worker.renewSoon();
   const canceller = createCanceller();
   const inserts = sharedInserts();
+  /** Sends the enqueues under way, including those that wait for their handler's defaults. */
+  const flush = (): Promise<void> =>
+    definitions.refresh([])?.then(inserts.flush, inserts.flush) ?? inserts.flush();
   const send = boundToTransaction(store, sender(open));
   const calls = withTransactions(store, {
     waitFor: waiter.waitFor,
@@ -160,10 +163,7 @@ export function createScheduler<W extends WorkByName>(options: SchedulerOptions<
           stops += 1;
           handler.close();
           await Promise.all([stopping, running?.stop(drainMs)]);
-          await withinGrace(
-            Promise.all([canceller.close(), inserts.flush()]),
-            options.graceSeconds,
-          );
+          await withinGrace(Promise.all([canceller.close(), flush()]), options.graceSeconds);
           running = undefined;
           const usedMs = Math.max(0, systemClock.elapsed() - drainEndsAt);
           // Before the store closes, because a listener may use the scheduler.
