@@ -62,6 +62,19 @@ describe.each([
     expect(result).toEqual({ printed: ["invalidTransaction"], stored: ["kept", "order"] });
   });
 
+  it("keeps its own rows, and no Job of a refused list", () => {
+    const result = killedAfter(`const Own = await load("${name}");
+      const scheduler = make();
+      await enqueue("a");
+      const own = new Own(file);
+      own.exec("begin immediate"); ${ORDER}
+      const jobs = ["refused", "a"].map((id) => ({ work: "other", id }));
+      const call = scheduler.enqueueMany(jobs, { transaction: own });
+      own.exec("commit");
+      await call.catch(({ code }) => console.log(code));`);
+    expect(result).toEqual({ printed: ["conflict"], stored: ["a", "order"] });
+  });
+
   it("has its transaction refused by a store on another driver, and may close the file", () => {
     const result = killedAfter(`${twoCopies}
       await enqueue("a");

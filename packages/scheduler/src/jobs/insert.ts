@@ -9,7 +9,7 @@ import { bytesOf } from "../model/sizes.ts";
 import { expiryOf, historyText, keptJobsOf, removal } from "../model/writes.ts";
 import { type Batcher, batched } from "../runtime/batcher.ts";
 import type { WorkerRuntime } from "../runtime/context.ts";
-import type { FlowTransaction } from "../stores/flow.ts";
+import type { FlowTransaction, IdHolder } from "../stores/flow.ts";
 import type { WriteStore } from "../stores/store.ts";
 import {
   dependencyKeys,
@@ -45,7 +45,7 @@ interface InsertContext {
 }
 
 /** Pairs of a new Job and the existing Job that already has its id or key. */
-type Matches = readonly (readonly [newJob: JobRecord, existing: JobRecord])[];
+type Matches<Found = JobRecord> = readonly (readonly [newJob: JobRecord, existing: Found])[];
 type Finder = (newJobs: readonly JobRecord[], own: ReadonlySet<string>) => Promise<Matches>;
 type Writer = Pick<FlowTransaction, "insert" | "load" | "save">;
 
@@ -84,14 +84,18 @@ export async function insertJobs(
   const options = { isOneCall: batch !== "mixed" };
   if (newJobs.length === 0) return [];
   if (context.isAtomic) checkWorks(match(newJobs, newJobs.filter(hasOwnId).reverse(), keyText));
+  if (isSynchronous(store, transaction) && newJobs.some(hasOwnId)) {
+    const named = newJobs.filter(hasOwnId);
+    const holders = store.flow.freeIdsSync(transaction, named, keptJobsOf(runtime.retention));
+    checkWorks(match(named, holders, keyText));
+  }
   if (newJobs.some((job) => job.flow?.uniqueKey !== undefined || isBlocked(job))) {
     const locks = batch === undefined ? locksOf(newJobs) : [];
     const insert = async (tx: FlowTransaction): Promise<readonly Enqueued[]> => {
       if (locks.length > 0 && !isSynchronous(store, transaction)) await tx.lockKeys(locks);
       return insertWithKeys(runtime, tx, newJobs, context);
     };
-    const kept = newJobs.some(hasOwnId) ? keptJobsOf(runtime.retention) : undefined;
-    return store.flow.transact(insert, transaction, { ...options, kept });
+    return store.flow.transact(insert, transaction, options);
   }
   if (!newJobs.some(hasOwnId)) {
     await store.insertJobs(newJobs, transaction, { ...options, hasNewIds: true });
@@ -101,14 +105,14 @@ export async function insertJobs(
 }
 
 /** Throws if the Job that has the new Job's id is of another handler, and so does other work. */
-export function checkSameWork(newJob: JobRecord, { id, work }: JobRecord): void {
+export function checkSameWork(newJob: JobRecord, { id, work }: IdHolder): void {
   if (work === newJob.work) return;
   const what = `no Job for ${newJob.work} was enqueued, because ${id} is a Job of ${work}`;
   const fix = `all handlers share one set of ids, so add a prefix, as in ${newJob.work}:${id}`;
   throw rangeError("conflict", `${what}: ${fix}`);
 }
 
-function checkWorks(matches: Matches): void {
+function checkWorks(matches: Matches<IdHolder>): void {
   for (const [newJob, existing] of matches) checkSameWork(newJob, existing);
 }
 
@@ -117,7 +121,7 @@ async function insertWithIds(
   newJobs: readonly JobRecord[],
   { transaction, batch, isAtomic }: InsertContext,
 ): Promise<readonly (Enqueued | Promise<Enqueued>)[]> {
-  const { store, retention } = runtime;
+  const { store } = runtime;
   const oneCall = { isOneCall: true };
   const writer: Writer = {
     insert: (jobs) => store.insertJobs(jobs, transaction, oneCall),
@@ -130,7 +134,7 @@ async function insertWithIds(
     if (isAtomic) checkWorks(existing);
   }
   const offered = withoutRepeats(newJobs);
-  const options = { isOneCall: batch !== "mixed", kept: keptJobsOf(retention) };
+  const options = { isOneCall: batch !== "mixed" };
   const keys = new Set((await store.insertJobs(offered, transaction, options)).map(keyText));
   const added = new Set(offered.filter((job) => keys.has(keyText(job))));
   const left = newJobs.filter((job) => !added.has(job));
@@ -146,7 +150,7 @@ async function insertWithIds(
 /**
  * Whether to delete expired Jobs with the requested ids before the insert, so that one statement
  * can store the whole list in order. A caller's transaction that may be synchronous cannot await
- * that, so there the store does it within the insert.
+ * that, so there `freeIdsSync` does it.
  */
 function freesIdsFirst(
   { store }: WorkerRuntime,
@@ -403,11 +407,11 @@ function withDeadlineOfSpec(record: JobRecord): JobRecord {
   return { ...record, history: historyText({ ...state, job: { ...state.job, budget } }) };
 }
 
-function match(
+function match<Found>(
   newJobs: readonly JobRecord[],
-  found: readonly JobRecord[],
-  keyOf: (job: JobRecord) => string,
-): Matches {
+  found: readonly Found[],
+  keyOf: (job: JobRecord | Found) => string,
+): Matches<Found> {
   const byKey = new Map(found.map((job) => [keyOf(job), job]));
   return newJobs.flatMap((newJob) => {
     const existing = byKey.get(keyOf(newJob));

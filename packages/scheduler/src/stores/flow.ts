@@ -195,6 +195,9 @@ export type QueueReads = Pick<
   "handler" | "countLeases" | "pauses" | "groupLimits" | "starts" | "predecessors"
 >;
 
+/** A stored Job, as far as an enqueue with its id needs it to refuse a Job of another handler. */
+export type IdHolder = Pick<JobRecord, "namespace" | "id" | "work">;
+
 export interface FlowStore {
   /**
    * Runs `body` in the caller's transaction if there is one, or else in a new one. `insert` marks
@@ -203,13 +206,18 @@ export interface FlowStore {
   transact<T>(
     body: (tx: FlowTransaction) => Promise<T>,
     transaction?: unknown,
-    insert?: { readonly isOneCall: boolean; readonly kept?: KeptJobs | undefined },
+    insert?: { readonly isOneCall: boolean },
   ): Promise<T>;
   /** `FlowTransaction.findByKey` without a transaction, which on SQLite needs the write lock. */
   findByKey(keys: Parameters<FlowTransaction["findByKey"]>[0]): Promise<readonly JobRecord[]>;
   handlers(transaction?: unknown): Promise<readonly HandlerRecord[]>;
   /** The synchronous form of `handlers`. Returns undefined if the driver is asynchronous. */
   handlersSync(transaction: unknown): readonly HandlerRecord[] | undefined;
+  /**
+   * Deletes the expired Jobs among `keys` in a caller's synchronous transaction, so that their ids
+   * can be reused, and returns the Jobs that remain.
+   */
+  freeIdsSync(transaction: unknown, keys: readonly JobKey[], kept: KeptJobs): readonly IdHolder[];
   /**
    * Stores the records, and atomically converts the counted starts if a rate limit has changed. It
    * notifies "changes", so that a worker notices if its record was overwritten.

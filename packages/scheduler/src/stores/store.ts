@@ -302,8 +302,4 @@ export interface InsertOptions {
   readonly isOneCall?: boolean | undefined;
   /** All ids were just generated, so the store need not check for conflicts. */
   readonly hasNewIds?: boolean | undefined;
-  /**
-   * The retention settings. The store may first delete expired Jobs that have the new Jobs' ids.
-   */
-  readonly kept?: KeptJobs | undefined;
 }

@@ -72,6 +72,31 @@ export function enqueueManyContract(name: string, make: () => Promise<StoreUnder
       expect(await stored()).toBe(0);
     });
 
+    it.each<[string, object, object]>([
+      ["ids", {}, {}],
+      ["unique keys", { unique: "k" }, { unique: "l" }],
+      ["a repeated unique key", { unique: "k" }, { unique: "k" }],
+      ["a debounced Job", { id: undefined, debounce: { key: "k", seconds: 5 } }, {}],
+      ["dependencies", {}, { after: ["new"] }],
+    ])(
+      "stores nothing of a list with %s if another handler has an id",
+      async (_, first, second) => {
+        const { scheduler, transact, stored } = await open();
+        await scheduler.enqueue({ work: "count", id: "old", input: 1 });
+        const list = [
+          { work: "mail", id: "new", ...first },
+          { work: "mail", id: "old", ...second },
+        ] as const;
+        await transact("commit", async (transaction) => {
+          await scheduler.enqueue({ work: "mail", id: "before" }, { transaction });
+          const refused = scheduler.enqueueMany(list, { transaction });
+          await expect(refused).rejects.toMatchObject({ code: "conflict" });
+          await scheduler.enqueue({ work: "mail", id: "after" }, { transaction });
+        });
+        expect([await stored(), await scheduler.job("new")]).toEqual([3, undefined]);
+      },
+    );
+
     it("commits and rolls back with the caller", async () => {
       const { scheduler, transact, seen, stored } = await open();
       await scheduler.start();

@@ -1,6 +1,6 @@
 import { carryQueueStarts } from "@mesh/concurrency/internal";
 import { factsOf } from "../../model/job-state.ts";
-import { type JobKey, type JobRecord, type KeptJobs, keyText } from "../../model/records.ts";
+import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import { type Columns, type Exec, ignoreEnded, type Row, type Rows } from "../database.ts";
 import type {
   FlowStore,
@@ -60,12 +60,11 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
     async transact(body, transaction, insert) {
       /** The handlers for which this transaction has queued a Job. Their workers are notified. */
       const works = new Set<string>();
-      const kept = insert?.kept;
       const on = (send: Exec): ReturnType<typeof body> =>
         body({
           ...claimOperations(send, ofClaims.single, now, driver.lastLimits),
           ofSharedQueue: () => claimOperations(send, ofClaims.shared, now, driver.lastLimits),
-          ...enqueueOperations(send, { database, driver, sql, ofJobs, works, transaction, kept }),
+          ...enqueueOperations(send, { database, driver, sql, ofJobs, works, transaction }),
         });
       const caller = transaction === undefined ? undefined : database.within(transaction);
       const own = (insert && database.forEnqueue?.(insert.isOneCall)) ?? database;
@@ -83,6 +82,7 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
     },
     handlersSync: (transaction) =>
       driver.sendWithin?.(transaction, sql.handlers, []).map(handlerOf),
+    freeIdsSync: driver.freeIdsSync ?? (() => []),
     saveHandlers: (records) => saveRecords(keepingOverrides(records)),
     saveOverride: (queue, patch) => saveRecords(withOverride(queue, patch)),
     async setPause({ queue, groupKey }, pause) {
@@ -151,14 +151,13 @@ interface EnqueueContext {
   readonly ofJobs: JobStatements;
   readonly works: Set<string>;
   readonly transaction: unknown;
-  readonly kept: KeptJobs | undefined;
 }
 
 /**
  * The operations of a `FlowTransaction` that an enqueue uses to store Jobs and check their keys.
  */
 function enqueueOperations(send: Exec, context: EnqueueContext) {
-  const { database, driver, sql, ofJobs, works, transaction, kept } = context;
+  const { database, driver, sql, ofJobs, works, transaction } = context;
   const { outcomeHold } = database;
   const noteWritten = (jobs: readonly JobRecord[], rows: readonly Row[]): readonly JobKey[] => {
     const keys = rows as unknown as readonly JobKey[];
@@ -191,7 +190,6 @@ function enqueueOperations(send: Exec, context: EnqueueContext) {
     edges: readonly NewEdge[],
   ): readonly Row[] | undefined => {
     if (transaction === undefined || driver.sendWithin === undefined) return undefined;
-    if (kept) driver.freeIdsWithin?.(transaction, jobs, kept);
     const added = driver.sendWithin(transaction, ofJobs.insert, [insertRows(jobs)]);
     hasStoredEdges = edges.length > 0 && added.length === jobs.length;
     if (hasStoredEdges) driver.sendWithin(transaction, ofJobs.data.addEdges, edgeRows(edges));

@@ -104,7 +104,7 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver, waker: Wake
       const added = await (transaction === undefined
         ? (options?.hasNewIds && driver.insertNew(jobs)?.then(() => jobs)) ||
           (driver.insert?.(jobs, isOneCall) ?? exec(sql.insert, [insertRows(jobs)]))
-        : driver.insertWithin(transaction, jobs, options));
+        : driver.insertWithin(transaction, jobs));
       database.grew(added.length);
       if (transaction === undefined && added.length === 0) await database.awaitStandby?.();
       if (transaction === undefined && added.length > 0 && jobs.some(isQueued)) {

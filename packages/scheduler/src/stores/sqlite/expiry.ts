@@ -2,6 +2,7 @@ import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord, KeptJobs } from "../../model/records.ts";
 import type { Database, Row, Statement } from "../database.ts";
+import type { IdHolder } from "../flow.ts";
 import { keptValues } from "../sql/base/builder.ts";
 import type { ExpiryDriver } from "../sql/base/dialect.ts";
 import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../sql/base/job-rows.ts";
@@ -45,19 +46,24 @@ export function sqliteExpiry({ transact }: Database): ExpiryDriver {
 
 const rowids = (rows: readonly Row[]): string => JSON.stringify(rows.map(({ rowid }) => rowid));
 
-/** Synchronously deletes the Jobs with these keys that have expired and are not needed any more. */
+/**
+ * Synchronously deletes the Jobs with these keys that have expired and are not needed any more, and
+ * returns the others.
+ */
 export function deleteIfExpired(
   send: (...statement: Statement) => readonly Row[],
   keys: readonly JobKey[],
   kept: KeptJobs,
   now: Instant,
-): void {
+): readonly IdHolder[] {
   const pairs = JSON.stringify(keys.map(({ namespace, id }) => [namespace, id]));
-  const due = send(LIST_EXPIRED, [now, pairs, ...keptValues(kept)]);
+  const found = send(LIST_HOLDERS, [now, pairs, ...keptValues(kept)]);
+  const due = found.filter((row) => row.expires_at !== null);
   const held = due.filter((row) => (row.expires_at as number) > now);
   for (const row of held) send(POSTPONE, [row.expires_at, row.rowid]);
   const expired = due.filter((row) => (row.expires_at as number) <= now);
   if (expired.length > 0) for (const text of DELETE) send(text, [rowids(expired)]);
+  return [...new Set(found).difference(new Set(expired))] as IdHolder[];
 }
 
 const ENDED_AT = "coalesce(ended_at, json_extract(history, '$.job.completedAt'))";
@@ -92,11 +98,15 @@ const keptUntil = (condition: string): string => `case when ${condition}
     then max(${EXPIRES_AT}, $1 + min(max($1 - ${ENDED_AT}, ${HOLD_MS.min}), ${HOLD_MS.max}))
     else ${EXPIRES_AT} end`;
 
-/** Lists the expired Jobs among the keys in $2, a JSON array of `[namespace, id]`. $1 is now. */
-const LIST_EXPIRED = `select j.rowid as rowid, ${keptUntil(IS_HELD)} as expires_at
+/**
+ * Lists the Jobs with the keys in $2, a JSON array of `[namespace, id]`. Only one whose retention
+ * has ended has `expires_at`. $1 is now.
+ */
+const LIST_HOLDERS = `select j.rowid as rowid, j.namespace, j.id, j.work,
+    case when wake_at <= $1 and ${IS_FINISHED} and ${EXPIRES_AT} <= $1
+      then ${keptUntil(IS_HELD)} end as expires_at
   from json_each($2) pair cross join mesh_jobs j
-    on j.namespace = json_extract(pair.value, '$[0]') and j.id = json_extract(pair.value, '$[1]')
-  where wake_at <= $1 and ${IS_FINISHED} and ${EXPIRES_AT} <= $1`;
+    on j.namespace = json_extract(pair.value, '$[0]') and j.id = json_extract(pair.value, '$[1]')`;
 
 /** Lists up to $2 finished Jobs whose `wake_at` has passed, each with its expiry. $1 is now. */
 const dueStatement = (held: string): string => `select rowid as rowid,

@@ -1,6 +1,5 @@
 import type { Statement } from "../database.ts";
 import { worksOf } from "../notifications.ts";
-import type { JobDriver } from "../sql/base/dialect.ts";
 import { jobStatements } from "../sql/job-statements.ts";
 import { insertRows } from "../sql/jobs.ts";
 import { type SqlStore, sqlStore } from "../sql/store.ts";
@@ -15,11 +14,6 @@ import { checkInTransaction, endWrites, unbound } from "./transaction.ts";
 export function storeOn(database: FileDatabase): SqlStore {
   const { insert } = jobStatements(database);
   const lastLimits = new Map<string, unknown>();
-  // A synchronous transaction is over before a second round could use a freed id.
-  const freeIdsWithin: JobDriver["freeIdsWithin"] = (transaction, keys, kept) => {
-    const send = (...statement: Statement) => database.sendWithin(transaction, ...statement);
-    deleteIfExpired(send, keys, kept, database.now());
-  };
   return sqlStore(database, {
     deleteExpired: sqliteExpiry(database),
     exchange: sqliteExchange(database, lastLimits),
@@ -29,9 +23,11 @@ export function storeOn(database: FileDatabase): SqlStore {
     wakeGroups: sqliteGroupWaker(database),
     checkOpen: async (transaction) => checkInTransaction(unbound(transaction)),
     sendWithin: database.sendWithin,
-    freeIdsWithin,
-    async insertWithin(transaction, jobs, { kept } = {}) {
-      if (kept !== undefined) freeIdsWithin(transaction, jobs, kept);
+    freeIdsSync(transaction, keys, kept) {
+      const send = (...statement: Statement) => database.sendWithin(transaction, ...statement);
+      return deleteIfExpired(send, keys, kept, database.now());
+    },
+    async insertWithin(transaction, jobs) {
       const added = database.sendWithin(transaction, insert, [insertRows(jobs)]);
       if (added.length === jobs.length) endWrites(transaction);
       if (added.length > 0) database.notifyLater("jobs", worksOf(jobs));

@@ -39,6 +39,28 @@ const OTHERS: Record<string, Call> = {
 };
 const CALLS = Object.entries({ ...PLAIN, ...OTHERS });
 
+const taken = { work: "mail", id: "taken" };
+/** Each is refused for what the store holds: `taken` of another handler, and `ended`. */
+const REFUSED: Record<string, Call> = {
+  enqueue: (s, options) => s.enqueue(taken, options),
+  enqueueMany: (s, options) => s.enqueueMany([{ work: "mail" }, taken], options),
+  "enqueueMany with keys": (s, options) =>
+    s.enqueueMany(
+      [
+        { work: "mail", unique: "k" },
+        { ...taken, unique: "k" },
+      ],
+      options,
+    ),
+  "an unknown dependency": (s, options) =>
+    s.enqueueMany([{ work: "mail" }, { work: "mail", after: ["unknown"] }], options),
+  send: (s, options) => s.send("ended", "name", 1, options),
+  cancel: (s, options) => s.cancel("unknown", options),
+  delete: (s, options) => s.delete("unknown", options),
+  apply: (s, options) => s.apply({ ...nightly, timezone: "Nowhere" }, options),
+  remove: (s, options) => s.remove("unknown", options),
+};
+
 const ENDED = { code: "invalidTransaction", message: expect.stringMatching(/begin immediate/) };
 
 /** Drivers report an open transaction under different names, or not at all. */
@@ -104,6 +126,19 @@ describe.each([
     await between("begin immediate", call, "commit; begin");
     own.exec("rollback");
     expect(await countStored()).toBe(1);
+  });
+
+  it.each(Object.entries(REFUSED))("%s that is refused changes nothing", async (_, call) => {
+    const { scheduler, own, between, countStored } = await setUp(settings);
+    await scheduler.enqueueMany(["taken", "ended"].map((id) => ({ work: "other", id })));
+    await scheduler.cancel("ended");
+    own.exec("create table orders (id)");
+    const begin = "begin immediate; insert into orders values (1)";
+    await expect(between(begin, call, "commit")).rejects.toThrow();
+    await expect(between(begin, call, "select 1")).rejects.toThrow();
+    own.exec("commit");
+    const countOf = (table: string): number => own.prepare(`select 1 from ${table}`).all().length;
+    expect([await countStored(), countOf("mesh_job_data"), countOf("orders")]).toEqual([2, 0, 2]);
   });
 
   it.each(Object.entries(OTHERS))("%s never writes in the next transaction", async (_, call) => {

@@ -2,12 +2,12 @@
 // them, and never tests which database it runs on.
 
 import type { Instant } from "@mesh/input";
-import type { JobKey, JobRecord, KeptJobs } from "../../../model/records.ts";
+import type { JobKey, JobRecord } from "../../../model/records.ts";
 import type { Columns, Database, Dialect, Exec, Row, Statement } from "../../database.ts";
 import type { Exchange } from "../../exchange.ts";
 import type { NewEdge } from "../../job-data.ts";
 import type { JobScan } from "../../listing.ts";
-import type { InsertOptions, InternalStore } from "../../store.ts";
+import type { InternalStore } from "../../store.ts";
 
 /** A database connection with the full SQL dialect. */
 export interface SqlDatabase extends Database, SqlDialect {
@@ -193,11 +193,7 @@ export interface JobDriver {
    * Inserts Jobs atomically in a caller's transaction, and returns the keys of those that were new.
    * Workers are woken after the commit.
    */
-  insertWithin(
-    transaction: unknown,
-    jobs: readonly JobRecord[],
-    options?: InsertOptions,
-  ): Promise<readonly Row[]>;
+  insertWithin(transaction: unknown, jobs: readonly JobRecord[]): Promise<readonly Row[]>;
   /** Rejects for a connection on which no transaction is open. */
   checkOpen(transaction: unknown): Promise<void>;
   /**
@@ -207,11 +203,8 @@ export interface JobDriver {
   checkHoldsLocks?(exec: Exec): Promise<void>;
   /** Runs a statement in a caller's transaction without an await. Synchronous drivers only. */
   sendWithin?(transaction: unknown, text: string, values: readonly unknown[]): readonly Row[];
-  /**
-   * Deletes the expired Jobs among `keys` in a caller's transaction, so that their ids can be
-   * reused. Synchronous drivers only.
-   */
-  freeIdsWithin?(transaction: unknown, keys: readonly JobKey[], kept: KeptJobs): void;
+  /** Synchronous drivers only. */
+  readonly freeIdsSync?: InternalStore["flow"]["freeIdsSync"];
   /** Inserts Jobs and, if all of them are new, their dependency edges, in one statement. */
   insertWithEdges?(
     exec: Exec,
