@@ -10,6 +10,7 @@ import { manageContract, manageVolumeContract } from "../test/contracts/manage.t
 import { phaseContract } from "../test/contracts/phases.ts";
 import { prefetchContract } from "../test/contracts/prefetch.ts";
 import { scheduleContract } from "../test/contracts/schedules.ts";
+import { stoppingJobsContract } from "../test/contracts/stopping-jobs.ts";
 import { databaseCopier } from "../test/support/database-copies.ts";
 import { postgresStore } from "../test/support/internal-stores.ts";
 
@@ -43,6 +44,7 @@ const make = async (): Promise<StoreUnderTest> => {
 
 jobContract("PostgreSQL", make);
 manageContract("PostgreSQL", make);
+stoppingJobsContract("PostgreSQL", make);
 manageVolumeContract("PostgreSQL", make);
 assignmentContract("PostgreSQL", make);
 phaseContract("PostgreSQL", make);

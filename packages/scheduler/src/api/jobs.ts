@@ -27,6 +27,7 @@ import { promotionIn, withoutStepWaits } from "../manage/promote.ts";
 import { reschedule } from "../manage/reschedule.ts";
 import { discardMessage, type Forcing, retryJobs } from "../manage/retry.ts";
 import { checkDeletable, deletion, rewriteJobs } from "../manage/rewrite.ts";
+import { waitUntilStopped } from "../manage/stopping.ts";
 import type { ProgressOf } from "../model/contract.ts";
 import type {
   Defined,
@@ -222,15 +223,19 @@ export interface ManageCalls {
 /** The scheduler's methods for deleting finished Jobs before their retention ends. */
 export interface DeleteCalls {
   /**
-   * Deletes a finished Job, which frees its id. Returns false if it has not finished. Rejects with
-   * the code `conflict` for a child whose parent is unfinished, and for one with children of its
-   * own that the retry of an ancestor would reopen.
+   * Deletes a finished Job, which frees its id. Returns false if it is pending or running. Outside
+   * a transaction, it waits up to five seconds for a handler that is still stopping. Rejects with
+   * the code `conflict` if that has not ended, for a child whose parent is unfinished, and for one
+   * with children of its own that the retry of an ancestor would reopen.
    */
   delete(
     jobId: string,
     options?: InNamespace & { readonly transaction?: unknown },
   ): Promise<boolean>;
-  /** Deletes the matching finished Jobs in batches, except failed ones that others wait for. */
+  /**
+   * Deletes the matching finished Jobs in batches, except failed ones that others wait for. Then it
+   * treats those whose handler is still stopping as `delete` does.
+   */
   deleteMany(filter: FilterOf<BulkFilter>): Promise<{ readonly count: number }>;
 }
 
@@ -321,11 +326,15 @@ export function manageCalls(
       const key = jobKey("delete", id, options);
       const transaction = options?.transaction;
       if (transaction !== undefined) {
-        return writeWithin((await ready(transaction)).store, { key, transaction }, deletion);
+        // No wait here: the handler cannot end while this transaction locks its Job or the file.
+        const { store } = await ready(transaction);
+        const check = (job: JobRecord): Promise<void> => checkDeletable(store, [job], transaction);
+        return writeWithin(store, { key, transaction }, deletion, check);
       }
-      const [{ store }, records] = await load(key);
+      const [{ store }, found] = await load(key);
+      const records = await waitUntilStopped(store, found);
       await checkDeletable(store, records);
-      return (await rewriteJobs(store, records, deletion)) > 0;
+      return records.length === 0 || (await rewriteJobs(store, records, deletion)) > 0;
     },
     async deleteMany(filter: BulkFilter, extra?: unknown) {
       checkFilter("deleteMany", filter, extra);

@@ -1,9 +1,10 @@
 import type { Refusals } from "@mesh/views";
 import { planRetries } from "../manage/retry.ts";
 import { sparedChildren } from "../manage/rewrite.ts";
+import { isStopping, whyStopping } from "../manage/stopping.ts";
 import { notesOf } from "../model/job-state.ts";
-import { isClaimed, isFinished, leaseExpiredAt } from "../model/phase.ts";
-import type { JobKey, JobRecord } from "../model/records.ts";
+import { isFinished } from "../model/phase.ts";
+import type { JobKey } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { rerunRefusal } from "../schedules/manual-runs.ts";
 
@@ -19,11 +20,6 @@ export async function readRefusals(runtime: Runtime, key: JobKey): Promise<Refus
     retry: refusals[0],
     force: refusals.length === needsForce ? notesOf(record).doubt : undefined,
     rerun: await rerunRefusal(runtime, record),
-    delete: isClaimed(record) ? whyStillClaimed(runtime, record) : spared.get(record),
+    delete: isStopping(record) ? whyStopping(runtime.store, record) : spared.get(record),
   };
 }
-
-const whyStillClaimed = ({ store }: Runtime, record: JobRecord): string =>
-  leaseExpiredAt(record, store.now()) === undefined
-    ? "its attempt is still stopping; try again later"
-    : "its worker is lost; start a worker, which ends the attempt";

@@ -26,6 +26,7 @@ import {
   type WriteOf,
   writesOf,
 } from "./rewrite.ts";
+import { checkStopped, isStopping, waitUntilStopped } from "./stopping.ts";
 
 /** The argument of `retryMany`, `cancelMany`, `promoteMany` and `deleteMany`. */
 export interface BulkFilter extends JobsFilter {
@@ -76,7 +77,13 @@ export async function deleteMatching(runtime: Runtime, given: BulkFilter): Promi
   const filter = await resolveFilter(runtime, given);
   const spared = new Map<string, SparedJob>();
   const remove = deletingInParts(runtime, filter, spared);
-  let count = await changeMatching(runtime, filter, "delete", remove);
+  const stopping: JobRecord[] = [];
+  let count = await changeMatching(runtime, filter, "delete", (records) => {
+    if (!filter.dryRun) stopping.push(...records.filter(isStopping));
+    return remove(records);
+  });
+  const awaited = await waitUntilStopped(runtime.store, stopping);
+  count += await remove(awaited);
   // A child with its parent's creation time may have come in an earlier batch than the parent.
   for (let before = 0; count > before && spared.size > 0;) {
     before = count;
@@ -87,8 +94,11 @@ export async function deleteMatching(runtime: Runtime, given: BulkFilter): Promi
       );
     }
   }
+  checkStopped(runtime.store, awaited, deletedOthers(count));
   return count;
 }
+
+const deletedOthers = (count: number): string => ` (other Jobs deleted by this call: ${count})`;
 
 /** Cancels queued Jobs first and from the back, so that no cancellation lets another one start. */
 export async function cancelMatching(runtime: Runtime, given: BulkFilter): Promise<number> {
@@ -183,7 +193,14 @@ export async function bulkStep(
     onFound(records);
     return step(records.length, next);
   }
-  return step(await CHANGES[verb](runtime, { ...query, onFound, onNeedsForce })(records), next);
+  const isDeletion = verb === "delete" && !dryRun;
+  const stopping = isDeletion ? records.filter(isStopping) : [];
+  const awaited = await waitUntilStopped(runtime.store, stopping);
+  const batch = [...records.filter((job) => !stopping.includes(job)), ...awaited];
+  const count = await CHANGES[verb](runtime, { ...query, onFound, onNeedsForce })(batch);
+  // An error has no cursor, so in an earlier step it would keep all later Jobs from being deleted.
+  if (next === undefined) checkStopped(runtime.store, awaited, deletedOthers(count));
+  return step(count, next);
 }
 
 async function changeMatching(

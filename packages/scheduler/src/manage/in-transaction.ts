@@ -2,7 +2,6 @@ import { StoreError, unknownJob } from "../errors/errors.ts";
 import { loadUnreserved } from "../jobs/transitions.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 import type { InternalStore } from "../stores/store.ts";
-import { checkDeletable } from "./rewrite.ts";
 
 /** A round repeats only if the Job changed between the read and the write. */
 const MAX_ROUNDS = 20;
@@ -12,11 +11,15 @@ export interface Target {
   readonly transaction: unknown;
 }
 
-/** Changes one Job in a caller's transaction. Returns false if `writeOf` has no write for it. */
+/**
+ * Changes one Job in a caller's transaction, unless `check` rejects. Returns false if `writeOf` has
+ * no write for it.
+ */
 export async function writeWithin(
   store: InternalStore,
   { key, transaction }: Target,
   writeOf: (record: JobRecord) => JobWrite | undefined,
+  check?: (record: JobRecord) => Promise<void>,
 ): Promise<boolean> {
   for (let round = 0; round < MAX_ROUNDS; round += 1) {
     // Where a transaction locks the whole database, no reservation can end while it is open.
@@ -24,9 +27,9 @@ export async function writeWithin(
       ? store.loadJobs([key], transaction)
       : loadUnreserved(store, [key], transaction));
     if (record === undefined) throw unknownJob(key);
+    if (check !== undefined) await check(record);
     const write = writeOf(record);
     if (write === undefined) return false;
-    if (write.next === undefined) await checkDeletable(store, [record], transaction);
     if (await store.jobData.saveWithin(transaction, write)) return true;
   }
   throw new StoreError("failed", `the Job ${key.id} keeps changing`, "repeat the call");

@@ -15,6 +15,7 @@ import { hasFailed } from "../stores/child-summaries.ts";
 import { parentKeyOf, parentMayRun } from "../stores/needed-outcomes.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { reloadJobs } from "./retry.ts";
+import { checkStopped } from "./stopping.ts";
 
 /** The write that deletes or promotes a Job, or undefined if that does not apply to it. */
 export type WriteOf = (record: JobRecord) => JobWrite | undefined;
@@ -84,12 +85,13 @@ async function loadAncestors(
   }
 }
 
-/** Throws for a finished child that cannot be deleted. */
+/** Throws for a Job that is still stopping, and for a finished child that cannot be deleted. */
 export async function checkDeletable(
   store: InternalStore,
   records: readonly JobRecord[],
   transaction?: unknown,
 ): Promise<void> {
+  checkStopped(store, records);
   for (const [child, reason] of await sparedChildren(store, records, { transaction }))
     throw rangeError("conflict", `${child.id} cannot be deleted, because ${reason}`);
 }

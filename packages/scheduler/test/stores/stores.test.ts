@@ -7,6 +7,7 @@ import { jobContract } from "../contracts/jobs.ts";
 import { manageContract } from "../contracts/manage.ts";
 import { phaseContract } from "../contracts/phases.ts";
 import { scheduleContract } from "../contracts/schedules.ts";
+import { stoppingJobsContract } from "../contracts/stopping-jobs.ts";
 import { sqlite } from "../support/stores.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
@@ -18,6 +19,7 @@ scheduleContract("SQLite", sqlite);
 handlerContract("SQLite", sqlite);
 adapterContract("SQLite", sqlite);
 manageContract("SQLite", sqlite);
+stoppingJobsContract("SQLite", sqlite);
 phaseContract("SQLite", sqlite);
 attentionContract("SQLite", sqlite);
 assignmentContract("SQLite", sqlite);
