@@ -3,7 +3,13 @@
 import { randomBytes } from "node:crypto";
 import { describe, expect, it } from "vitest";
 import { z } from "zod";
-import { defineWork, type HandlerContext } from "../src/index.ts";
+import {
+  createScheduler,
+  defineWork,
+  type HandlerContext,
+  type SchedulerOptions,
+} from "../src/index.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { sqlCallsFixture, WAIT } from "./sql-calls-fixture.ts";
 
 describe("an invalid call", () => {
@@ -101,6 +107,68 @@ it("the id of an expired Job is free, and the new Job inherits nothing", async (
     { status: "succeeded" },
     { status: "cancelled" },
   ]);
+});
+
+describe("an id whose stored expiry has passed", () => {
+  const DAY_MS = 86_400_000;
+  const work = { pay: ({ input }: HandlerContext) => (input === "fail" ? JSON.parse("") : input) };
+  type Days = SchedulerOptions["keepDays"];
+
+  it.each<[boolean, Days, Days, object]>([
+    [true, { jobs: 1 }, { jobs: 30 }, {}],
+    [true, { jobs: 1 }, { jobs: 5 }, {}],
+    [true, { jobs: 1 }, {}, {}],
+    [true, { jobs: 1 }, { jobs: 1, failed: 5 }, { input: "fail" }],
+    [true, { jobs: 1 }, { jobs: 5 }, { input: "\0", ttlSecondsAfterFailed: 60 }],
+    [false, { jobs: 1 }, { jobs: 1, failed: 5 }, {}],
+    [false, { jobs: 1 }, { jobs: 2 }, {}],
+    [false, { jobs: 1 }, { jobs: 30 }, { ttlSecondsAfterFinished: 86_400 }],
+  ])("is protected after 3 days: %s, if %j became %j, with %j", async (isKept, from, to, job) => {
+    const { pass, isProtected } = await setUp();
+    await pass(3, from, job);
+    await pass(2.5, to);
+    expect(await isProtected()).toBe(isKept);
+  });
+
+  it("is protected by a period that a process without a worker has set", async () => {
+    const { open, pass, isProtected } = await setUp();
+    await pass(10, {}, {});
+    const web = open(0, { jobs: 30 });
+    await web.counts();
+    await web.stop();
+    expect(await isProtected()).toBe(true);
+  });
+
+  it("is free if the period was lowered before the Job ended", async () => {
+    const { pass, isProtected } = await setUp();
+    await pass(4, { jobs: 30 });
+    await pass(3, { jobs: 1 }, {});
+    expect(await isProtected()).toBe(false);
+  });
+
+  async function setUp() {
+    const { admin, schema, enqueue, sql } = await sqlCallsFixture();
+    const open = (daysAgo: number, keepDays: Days) => {
+      const store = postgresStore(admin, { schema, now: () => Date.now() - daysAgo * DAY_MS });
+      return createScheduler({ store, work, keepDays, onEvent() {} });
+    };
+    return {
+      open,
+      /** Runs a worker at a time in the past. With `job`, it first enqueues the Job. */
+      async pass(daysAgo: number, keepDays: Days, job?: object) {
+        const worker = open(daysAgo, keepDays);
+        if (job) await worker.enqueue({ work: "pay", id: "a", ...job });
+        await worker.runDue();
+        await worker.stop();
+      },
+      async isProtected() {
+        const status = "select status from mesh.jobs where id = 'a'";
+        expect(await sql(status)).toMatch(/succeeded|failed/);
+        await enqueue("pay", null, { id: "a" });
+        return (await sql(status)) !== "pending";
+      },
+    };
+  }
 });
 
 describe("a message", () => {

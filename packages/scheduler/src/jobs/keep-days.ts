@@ -1,14 +1,18 @@
 // The option `keepDays`. A process that sets a period above its default stores that, and one that
 // does not set it adopts the longest stored one, so a script never deletes what its service keeps.
+// A process that deletes Jobs also stores the periods that it applies, for `enqueue` in SQL.
 
 import type { Instant } from "@mesh/input";
 import type { KeepDays } from "../model/writes.ts";
 import type { WorkerRuntime } from "../runtime/context.ts";
-import type { SharedSetting } from "../stores/settings.ts";
+import {
+  APPLIED_DAYS_PREFIX,
+  KEEP_DAYS_PREFIX,
+  SHARE_MS,
+  type SharedSetting,
+} from "../stores/settings.ts";
 
 const DAY_MS = 86_400_000;
-/** How often a process renews its own periods, and reads those of the others. */
-export const SHARE_MS = 3_600_000;
 
 const DEFAULT_DAYS = { cancelled: 7, succeeded: 7, failed: 7, ledger: 90, evidence: 30 } as const;
 
@@ -50,7 +54,7 @@ export async function shareKeepDays(runtime: WorkerRuntime): Promise<void> {
     const asked = stored.filter(({ name }) => name === settingOf(subject));
     if (asked.length > 0) days[subject] ??= Math.max(...asked.map(({ value }) => Number(value)));
   }
-  await store.settings.save(runtime.ownSettings());
+  await store.settings.save([...runtime.ownSettings(), ...appliedPeriods(days, now)]);
   const periods = periodsOf(days);
   Object.assign(retention, periods.retention);
   Object.assign(keep, periods.keep);
@@ -67,4 +71,12 @@ export const raisedPeriods = (days: KeepDays, now: Instant): readonly SharedSett
       : [];
   });
 
-const settingOf = (subject: Subject): string => `keepDays.${subject}`;
+/** The periods of finished Jobs, including defaults and adopted ones. Only SQL reads these. */
+const appliedPeriods = (days: KeepDays, now: Instant): readonly SharedSetting[] =>
+  (["cancelled", "succeeded", "failed"] as const).map((status) => {
+    const applied = days[status] ?? DEFAULT_DAYS[status];
+    const expiresAt = now + Math.round(applied * DAY_MS);
+    return { name: APPLIED_DAYS_PREFIX + status, value: `${applied}`, expiresAt };
+  });
+
+const settingOf = (subject: Subject): string => KEEP_DAYS_PREFIX + subject;

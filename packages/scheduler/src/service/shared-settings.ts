@@ -3,11 +3,11 @@
 
 import type { Instant } from "@mesh/input";
 import { isStoreError } from "../errors/errors.ts";
-import { raisedPeriods, SHARE_MS } from "../jobs/keep-days.ts";
+import { raisedPeriods } from "../jobs/keep-days.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import type { KeepDays } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { REDACT_SETTING, type SharedSetting } from "../stores/settings.ts";
+import { REDACT_SETTING, SHARE_MS, type SharedSetting } from "../stores/settings.ts";
 
 /** A hidden field stays hidden, because its Jobs can outlast every process that named it. */
 const NEVER = Number.MAX_SAFE_INTEGER;

@@ -7,6 +7,7 @@ import { latestRunConditions } from "../sql/latest-runs.ts";
 import { outcomeHoldOf, postgresDialect } from "../sql/postgres-dialect.ts";
 import { HOLD_MS } from "../waits.ts";
 import { sqlStateOf } from "./errors.ts";
+import { json, TTL_MS } from "./routines/retention.ts";
 
 const START = Number.MIN_SAFE_INTEGER;
 
@@ -88,11 +89,7 @@ function deleteExpiredStatement(
       for update skip locked),
     parsed as materialized (
       select ctid, created_at, ended_at, wake_at, is_claimed, is_held, is_latest,
-        case when strpos(spec, '"ttlSecondsAfter') > 0 then 1000 * coalesce(
-          ${json("spec")} ->> case status
-            when 'succeeded' then 'ttlSecondsAfterSucceeded'
-            when 'failed' then 'ttlSecondsAfterFailed' end,
-          ${json("spec")} ->> 'ttlSecondsAfterFinished')::bigint end as ttl_ms,
+        ${TTL_MS} as ttl_ms,
         case status when 'succeeded' then $5::bigint when 'failed' then $6 else $7 end as keep_ms,
         ${json("history")} -> 'job' as job,
         case when schedule_uid is not null then ${json("run")} end as run
@@ -162,10 +159,3 @@ function deleteExpiredStatement(
       on j.ctid = any(array(select ctid from page where expires_at is null limit ${UNDECIDED}))
     ${INDEX_ORDER}`;
 }
-
-/**
- * Casts a text column to JSON, with each Unicode escape replaced by a harmless one, because
- * PostgreSQL rejects the escapes of NUL and of lone surrogates. The fields that expiry reads
- * contain no such escape, and after an escaped backslash only a letter changes.
- */
-const json = (column: string): string => String.raw`replace(${column}, E'\\u', E'\\n')::json`;

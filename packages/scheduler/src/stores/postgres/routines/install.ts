@@ -19,6 +19,7 @@ import {
 } from "../../sql/postgres-dialect.ts";
 import { MAX_UNREAD } from "../../waits.ts";
 import { namesOwnSchema, recount, refuseOtherSchema, renumberAfterRestart } from "./maintenance.ts";
+import { isKeptByPeriod } from "./retention.ts";
 import { SQL_FILES } from "./sql-files.ts";
 
 /** Functions and triggers. They are created again for a new version, and after a rename. */
@@ -149,6 +150,7 @@ function variablesOf(schema: string): Readonly<Record<string, string>> {
     defaulted_fields: `'{${DEFAULTED}}'::text[]`,
     run_id_pattern: `'${RUN_ID_PATTERN}'`,
     parent_may_run: parentMayRunSql("c", `${schema}.jobs`, dialect.asId),
+    is_kept_by_period: isKeptByPeriod("c", `${schema}.shared_settings`, "now_ms"),
     remove_related: named([removeData, removeEdges, setState].join(";\n"), "removed"),
     max_stored_key_bytes: `${MAX_STORED_KEY_BYTES}`,
     max_unread: `${MAX_UNREAD}`,

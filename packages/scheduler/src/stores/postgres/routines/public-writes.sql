@@ -179,11 +179,12 @@ end $$;
 create or replace function mesh.remove_expired(job_namespace text, job_id text)
 returns boolean language plpgsql :pinned_plans as $$
 declare
+  now_ms constant float8 := date_part('epoch', clock_timestamp()) * 1000;
   removed text;
 begin
   delete from mesh.jobs c
   where c.namespace = job_namespace and c.id = job_id and c.status not in ('pending', 'running')
-    and c.wake_at <= date_part('epoch', clock_timestamp()) * 1000
+    and c.wake_at <= now_ms and not :is_kept_by_period
     and c.lease_expires_at is null and c.remote_state is null and c.schedule_uid is null
     and :parent_may_run is not true
   returning json_build_array(json_build_object('namespace', c.namespace, 'id', c.id,
