@@ -54,8 +54,8 @@ interface Finders {
   readonly reach: number;
   /** The ranges to hide, in order. After a cut, the least remainder of a value counts. */
   hidden(text: string, isCutAtStart: boolean): readonly ValueRange[];
-  /** The offset from which the text before `end` may belong to a value that continues. */
-  undecidedFrom(text: string, end: number): number;
+  /** The offset in a range from which its text may belong to a value that continues after it. */
+  undecidedFrom(text: string, range: ValueRange): number;
 }
 
 function findersOf(values: readonly string[]): Finders {
@@ -73,8 +73,8 @@ function findersOf(values: readonly string[]): Finders {
       const end = Math.max(first.end, touching.at(-1)?.end ?? 0);
       return [{ start: 0, end }, ...ranges.slice(touching.length)];
     },
-    undecidedFrom(text, end) {
-      const from = Math.max(0, end - reach);
+    undecidedFrom(text, { start, end }) {
+      const from = Math.max(start, end - reach);
       const last = findParts(text.slice(from, end), { isCutAtEnd: true }).at(-1);
       return last?.end === end - from ? from + last.start : end;
     },
@@ -115,7 +115,7 @@ function maskPart(finders: Finders, chunks: readonly Chunk[]): ReturnType<Secret
   };
   const pieces = chunks.map(({ isTail: _, ...piece }) => {
     end += piece.text.length;
-    return { ...piece, text: showTo(finders.undecidedFrom(whole, end)) };
+    return { ...piece, text: showTo(finders.undecidedFrom(whole, { start: shownTo, end })) };
   });
   return { pieces, rest: showTo(whole.length) };
 }
