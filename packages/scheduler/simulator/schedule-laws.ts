@@ -276,7 +276,9 @@ function mayBeUndecided({ calls, releases, schedules }: Journal): boolean {
 }
 
 function timesOf({ startAt, endAt, ...spec }: CronJobInput): Timetable {
-  const [start, end] = [startAt, endAt].map((at) => (at === undefined ? at : iso(new Date(at))));
+  const [start, end] = [startAt, endAt].map((at) =>
+    at === undefined ? at : iso(new Date(at as string)),
+  );
   return timetable({ ...spec, startAt: start, endAt: end });
 }
 

@@ -59,9 +59,9 @@ export interface ScheduleInput extends Omit<ScheduleSpec, "schedule" | "startAt"
   /** A cron expression. Set either this or `everySeconds`. */
   readonly schedule?: string | undefined;
   /** The inclusive lower bound of occurrences. A string needs a UTC offset. */
-  readonly startAt?: Date | Instant | string | undefined;
+  readonly startAt?: Date | { readonly epochMilliseconds: number } | Instant | string | undefined;
   /** The inclusive upper bound of occurrences. A string needs a UTC offset. */
-  readonly endAt?: Date | Instant | string | undefined;
+  readonly endAt?: Date | { readonly epochMilliseconds: number } | Instant | string | undefined;
 }
 
 export const POLICIES = ["Allow", "Forbid", "Replace", "Skip", "Queue", "Supersede"] as const;

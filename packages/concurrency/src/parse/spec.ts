@@ -175,8 +175,9 @@ function normalizeBound(bound: unknown): unknown {
     return parsed.ok ? new Date(parsed.value).toISOString() : bound;
   }
   const isDate = Object.prototype.toString.call(bound) === "[object Date]";
-  if (!isDate && typeof bound !== "number") return bound;
-  return isInstant(Number(bound)) ? new Date(Number(bound)).toISOString() : String(Number(bound));
+  const at: unknown = isDate ? Number(bound) : (Object(bound).epochMilliseconds ?? bound);
+  if (typeof at !== "number") return bound;
+  return isInstant(at) ? new Date(at).toISOString() : String(at);
 }
 
 function at(pointer: string, found: readonly Diagnostic[]): readonly Diagnostic[] {

@@ -1,11 +1,11 @@
 import { PermanentError } from "../errors/errors.ts";
 import { sqlCallProblem } from "../jobs/enqueue.ts";
 import type { AttemptEnding } from "../jobs/transitions.ts";
+import { helpFor, isObservable } from "../model/encoding/lost-values.ts";
 import type { Handler, JobContext, Middleware, WorkDefinition } from "../model/handler.ts";
 import type { AnyHandler } from "../model/handler-context.ts";
 import { asMeshHandler } from "../model/handler-frame.ts";
 import { readJob } from "../model/job-state.ts";
-import { helpFor, isObservable } from "../model/lost-values.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { parseValue } from "../validation/schema.ts";
 import { attemptNumber, contextOf, enterHandler, executionOf } from "./context.ts";

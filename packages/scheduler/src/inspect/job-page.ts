@@ -139,7 +139,8 @@ export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<Queue
   if (stored === undefined) throw unknownJob(key);
   const [record = stored] = await asWoken(store, [stored]);
   const entries = await store.jobData.read(record);
-  const { progress, logs = [], droppedLogs = 0 } = reportsOf(entries);
+  const { logs = [], droppedLogs = 0 } = reportsOf(entries.filter(({ kind }) => kind === "log"));
+  const progress = decodeOutcome(entries.find(({ kind }) => kind === "progress")?.value).value;
   const steps = callsOf(entries);
   const parent = parentOf(record);
   const unread = await unreadView(store, { record, mayHaveUnread: true });

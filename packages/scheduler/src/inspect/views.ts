@@ -11,7 +11,7 @@ import { isCronSyntaxError, isTimeZoneError } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import { failureReasonOf, type JobStatus } from "@mesh/jobs";
 import { firstStartsOf } from "@mesh/jobs/internal";
-import { decodeValue } from "../model/encoder.ts";
+import { decodeValue } from "../model/encoding/decoder.ts";
 import { decodeInput } from "../model/input.ts";
 import { factsOf, parentOf, readJob, startsOf, type WorkState } from "../model/job-state.ts";
 import { explainCause } from "../model/losses.ts";

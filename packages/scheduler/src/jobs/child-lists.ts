@@ -3,6 +3,7 @@
 
 import { createHash } from "node:crypto";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
+import { plainInputOf } from "../model/input.ts";
 
 const PRINT_LENGTH = 8;
 
@@ -16,7 +17,7 @@ export function fingerprintsOf(
 ): string {
   const printOf = (job: EnqueuedJob): string => {
     const json = JSON.stringify(
-      [nameOf(job.work), job.input, job.id, job.unique, job.group],
+      [nameOf(job.work), plainInputOf(job), job.id, job.unique, job.group],
       sorted,
     );
     return createHash("sha1").update(json).digest("base64url").slice(0, PRINT_LENGTH);

@@ -2,7 +2,7 @@
 // differ, so they are compared with the stored children, field by field.
 
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
-import { decodeInput } from "../model/input.ts";
+import { plainInputOf } from "../model/input.ts";
 import { factsOf } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
 import { parseSpec } from "../model/spec.ts";
@@ -38,7 +38,7 @@ export async function matchEdited(
   const taken = new Set(exact);
   const stored = await loadVersions(store, parent, call, (index) => !taken.has(index));
   const edited = jobs.flatMap((job, index) =>
-    exact[index] === undefined ? versionOf(job, index) : [],
+    exact[index] === undefined ? versionOf({ ...job, input: plainInputOf(job) }, index) : [],
   );
   if (stored.length < edited.length) return "one of them differs from a child that was deleted";
   // Only Jobs that agree in the fields that all of them have need to be compared.
@@ -85,7 +85,7 @@ async function loadVersions(
       // Another Job may have taken the id of a deleted child.
       if (link?.call !== call) continue;
       const id = child.id === childIdOf(call, link.index) ? undefined : child.id;
-      versions.push(versionOf({ ...decodeInput(parseSpec(child)), id, unique }, link.index));
+      versions.push(versionOf({ ...parseSpec(child), id, unique }, link.index));
     }
   }
   return versions.sort((a, b) => a.index - b.index);

@@ -9,11 +9,12 @@ import type { Stored } from "./values.ts";
 // What a caller enqueues and gets back, and how a handler's type determines both.
 
 /**
- * A `Date`, epoch milliseconds, or a string with its UTC offset such as `2026-12-17T01:00Z`.
+ * A `Date`, a `Temporal.Instant` or `ZonedDateTime`, epoch milliseconds, or a string with its UTC
+ * offset such as `2026-12-17T01:00Z`.
  * A nonzero number between -10¹⁰ and 10¹⁰ is refused as epoch seconds or a duration, unless a
  * test's clock is before March 1973.
  */
-export type When = Date | Instant | string;
+export type When = Date | { readonly epochMilliseconds: number } | Instant | string;
 
 /**
  * The argument of `enqueue`. Durations may have fractions; deadlines and TTLs are rounded up to a

@@ -3,7 +3,9 @@
 import { pointerTo, problem } from "@mesh/input";
 import { JobSpecError } from "@mesh/jobs";
 import { rangeError } from "../errors/errors.ts";
-import { decodeValue, encodeValue, type Refusal, type TypeMarks } from "./encoder.ts";
+import { decodeValue } from "./encoding/decoder.ts";
+import { encodeValue, type Refusal } from "./encoding/encoder.ts";
+import { shortened, type TypeMarks } from "./encoding/marks.ts";
 
 interface WithInput {
   readonly input?: unknown;
@@ -37,10 +39,16 @@ export function encodeInput<T extends WithInput>(job: T, limit: InputLimit): T {
     const { value: input, ...marks } = encoded;
     return { ...job, input, ...marks };
   }
-  const { path, message, help, isTooLarge } = encoded;
+  const { path, message, help, isTooLarge, cause } = encoded;
   if (isTooLarge) throw inputTooLarge(limit, encoded);
-  throw new JobSpecError([problem("shape.type", pointerTo(["input", ...path]), message, { help })]);
+  const pointer = shortened(pointerTo(["input", ...path]));
+  const error = new JobSpecError([problem("shape.type", pointer, message, { help })]);
+  throw cause === undefined ? error : Object.assign(error, { cause });
 }
+
+/** The JSON value that an input is stored as, without its marks. Throws as `encodeInput` does. */
+export const plainInputOf = ({ input }: WithInput): unknown =>
+  encodeInput({ input }, { maxBytes: MAX_INPUT_BYTES, of: "a Job" }).input;
 
 /** The fields that give another Job the same stored input. */
 export function copyOfInput({ input, dates, types }: WithInput & TypeMarks): WithInput {

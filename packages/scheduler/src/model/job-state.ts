@@ -10,7 +10,7 @@ import {
   type Refusals,
   type StartTimes,
 } from "@mesh/jobs/internal";
-import type { TypeMarks } from "./encoder.ts";
+import type { TypeMarks } from "./encoding/marks.ts";
 import { flowColumns, NO_GROUP } from "./flow-keys.ts";
 import type { JobNotes } from "./job-notes.ts";
 import type { FlowColumns, JobRecord } from "./records.ts";

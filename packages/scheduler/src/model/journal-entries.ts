@@ -3,7 +3,7 @@
 
 import type { Instant } from "@mesh/input";
 import type { Round } from "@mesh/jobs/internal";
-import type { Loss } from "./lost-values.ts";
+import type { Loss } from "./encoding/lost-values.ts";
 import { storedName } from "./stored-names.ts";
 import type { Outcome } from "./values.ts";
 
@@ -80,6 +80,12 @@ export interface Tries {
 }
 
 export const triesName = (step: string): string => storedName("tries", step);
+
+/**
+ * The name of the entry that says that the handler failed on a lost part of the step with this
+ * sequence number. Its value is the Job's `budgetOf` then, so only a manual retry repeats the step.
+ */
+export const lossName = (order: number): string => storedName("error", "loss", `${order}`);
 
 /** What the step of a `children` call stores about the children that it has created. */
 export interface Created {

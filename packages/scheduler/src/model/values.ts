@@ -1,16 +1,11 @@
-import {
-  decodeValue,
-  type Encoded,
-  type EncodeOptions,
-  encodeValue,
-  type Refusal,
-  sizeRefusal,
-} from "./encoder.ts";
+import { decodeValue } from "./encoding/decoder.ts";
+import { type EncodeOptions, encodeValue, type Refusal, sizeRefusal } from "./encoding/encoder.ts";
+import { type Encoded, shortened } from "./encoding/marks.ts";
 
-/** `T` after it was stored: a value with `toJSON` becomes its result, except a `Date` or bytes. */
+/** `T` after it was stored: a value with `toJSON` becomes its result, except a time or bytes. */
 export type Stored<T> = 0 extends 1 & T
   ? T
-  : T extends Date | ArrayBufferView
+  : T extends Date | ArrayBufferView | { readonly [Symbol.toStringTag]: `Temporal.${string}` }
     ? T
     : T extends { toJSON(): infer Json }
       ? StoredParts<Json>
@@ -19,14 +14,23 @@ export type Stored<T> = 0 extends 1 & T
 type StoredParts<T> = T extends (infer Item)[]
   ? Item[] extends T
     ? Stored<Item>[]
-    : { [K in keyof T]: Stored<T[K]> }
+    : [FieldsOfList<T>] extends [never]
+      ? StoredFields<T>
+      : Stored<Item>[] & StoredFields<Pick<T, FieldsOfList<T>>>
   : T extends object
     ? { [K in keyof T]: Stored<T[K]> }
     : T;
 
+/** The names that an array has besides those of every array, as the rows of postgres.js do. */
+type FieldsOfList<T> = Exclude<keyof T, keyof unknown[] | `${number}`>;
+
+type StoredFields<T> = { [K in keyof T]: Stored<T[K]> };
+
 /** A result as it is stored: its encoded value, or why that could not be stored. */
 export interface Outcome extends Partial<Encoded> {
   readonly error?: string;
+  /** Set beside `error` for a step that returned an array. */
+  readonly isArray?: boolean;
 }
 
 export const MAX_RESULT_BYTES = 256 * 1024;
@@ -51,12 +55,12 @@ export function encodeOutcome(value: unknown, options: EncodeOptions): string {
 }
 
 export const describeRefusal = ({ path, message, help }: Refusal): string =>
-  `${path.length === 0 ? "it" : path.join(".").slice(0, 500)} ${message}: ${help}`;
+  `${path.length === 0 ? "it" : shortened(path.join("."))} ${message}: ${help}`;
 
-/** Parses an outcome. Its value stays encoded until `decodeValue` restores dates and bytes. */
+/** Parses an outcome. Its value stays encoded until `decodeValue` restores its types. */
 export const decodeOutcome = (json: string | undefined): Outcome => JSON.parse(json ?? "{}");
 
-/** The value of a stored outcome, with its dates and bytes. Undefined if it has none. */
+/** The value of a stored outcome, with its types. Undefined if it has none. */
 export const parseStoredValue = (json: string | undefined): unknown =>
   decodeValue(decodeOutcome(json));
 

@@ -13,7 +13,7 @@ import {
   wholeNumber,
 } from "@mesh/input";
 import { rangeError, typeError } from "../errors/errors.ts";
-import { sizeRefusal } from "../model/encoder.ts";
+import { sizeRefusal } from "../model/encoding/encoder.ts";
 import { DEFAULT_INPUT_BYTES, type InputLimit, inputTooLarge } from "../model/input.ts";
 import { DEFAULT_NAMESPACE } from "../model/records.ts";
 import type { WorkSpec } from "../model/spec.ts";

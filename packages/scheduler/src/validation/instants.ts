@@ -57,15 +57,21 @@ function readInstant(value: unknown, argument: string): Instant {
   }
   const at = Math.floor(millisecondsOf(value));
   if (isInstant(at)) return at;
+  if (Object.prototype.toString.call(value).startsWith("[object Temporal."))
+    throw invalidInstant(
+      value,
+      argument,
+      "it is no point in time; pass an Instant or ZonedDateTime",
+    );
   if (!Number.isFinite(at)) throw invalidInstant(value, argument, "it holds no valid time");
   const fix = "divide microseconds by 1000 and nanoseconds by 1000000";
   throw invalidInstant(value, argument, `it is outside the years 0000 to 9999; ${fix}`);
 }
 
-/** `valueOf` also reads a Date of another realm and the values of Day.js, Luxon and Moment. */
+/** Also reads a Date of another realm, and the values of Temporal, Day.js, Luxon and Moment. */
 function millisecondsOf(value: unknown): number {
   try {
-    const primitive: unknown = value?.valueOf();
+    const primitive: unknown = Object(value).epochMilliseconds ?? value?.valueOf();
     return typeof primitive === "number" ? primitive : Number.NaN;
   } catch {
     return Number.NaN;

@@ -79,22 +79,35 @@ export function handlerContract(name: string, make: Make): void {
       () => typed.enqueue({ work: "a", input: 1 });
     });
 
+    it("runs a step again for the retry of a Job that has read its lost result", async () => {
+      const results = [new Map([["sum", 1n]]), { sum: 1n }];
+      const { scheduler, run } = await setUp({
+        a: async ({ step }) => Object(await step("s", () => results.shift())).sum,
+      });
+      const { id, message } = await run({ backoffLimit: 3 });
+      expect([message, results.length]).toEqual([expect.stringContaining("the Map"), 1]);
+      await scheduler.retry(id);
+      expect((await scheduler.waitFor(id)).result).toBe(1n);
+    });
+
     it("repeats no work for a result that cannot be stored", async () => {
-      const values = [1n, new Map(), "x".repeat(300_000)];
+      const values = [Number.NaN, new Map(), "x".repeat(300_000)];
       let calls = 0;
       const produce = () => values[calls++ % 3];
       const { run, eventOf } = await setUp({
         a: { handler: produce },
         b: ({ step }) => step("s", produce),
       });
-      for (const text of ["bigint", "Map", "256"]) {
+      for (const text of ["NaN", "Map", "256"]) {
         expect(await run({ backoffLimit: 3 })).toMatchObject({
           status: "succeeded",
           resultError: expect.stringContaining(text),
         });
       }
       expect((await eventOf("job.problem")).message).toContain("result was not stored");
-      expect(await run({ work: "b", backoffLimit: 3 })).toMatchObject({ status: "failed" });
+      expect(await run({ work: "b", backoffLimit: 3 })).toMatchObject({
+        status: "succeeded",
+      });
       expect(calls).toBe(4);
     });
 

@@ -24,8 +24,9 @@ it("a step can list the items for 10 000 children", SLOW, async () => {
   expect(outcome).toMatchObject({ status: "succeeded", result: 10_000 });
 });
 
-it("a step that returns more than 8 MiB fails its Job without a retry", SLOW, async () => {
-  expect(await outcomeOf(({ step }) => step("list", () => "x".repeat(8 * MIB)))).toMatchObject({
+it("reading a step's result of more than 8 MiB fails its Job without a retry", SLOW, async () => {
+  const list = () => "x".repeat(8 * MIB);
+  expect(await outcomeOf(async ({ step }) => (await step("list", list)).length)).toMatchObject({
     status: "failed",
     attempts: 1,
     message: expect.stringContaining("at most 8192 are allowed"),
@@ -40,12 +41,14 @@ it("the steps of a Job can return 64 MiB in all, counted across a wait", SLOW, a
       return "x".repeat(7 * MIB);
     };
     for (let i = 1; i <= 12; i += 1)
-      await step("page", page, { key: `${i}`, ...(i === 5 && { delaySeconds: 1 }) });
+      (await step("page", page, { key: `${i}`, ...(i === 5 && { delaySeconds: 1 }) })).at(0);
   });
   expect(runs).toBe(10);
   expect(outcome).toMatchObject({
     status: "failed",
     attempts: 1,
-    message: expect.stringMatching(/^PermanentError: the step "page.* can return 64 MiB in all/),
+    message: expect.stringMatching(
+      /^PermanentError: the result of the step "page.* can return 64 MiB in all/,
+    ),
   });
 });

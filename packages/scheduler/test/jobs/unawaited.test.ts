@@ -37,7 +37,7 @@ describe.each(EVERY_TRACKING)("%s", (tracking, schedulerOf) => {
     ["throws no error", "threw 0", (step) => step("a", () => Promise.reject(0))],
     ["fails before", DOWN, (step) => step("a", fail)],
     ["is invalid", "needs a function", (step) => step("a", undefined as never)],
-    ["returns what cannot be stored", "was not stored", (step) => step("a", () => new Map())],
+    ["returns a symbol", "returned a symbol", (step) => step("a", () => Symbol("a"))],
     ["fails in a then", DOWN, (step) => step("a", fail).then(String)],
     ["fails in a Promise.all", DOWN, (step) => Promise.all([step("a", () => slow().then(fail))])],
     ["fails early in a function", DOWN, async (step) => void (await step("a", fail))],

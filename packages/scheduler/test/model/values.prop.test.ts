@@ -11,6 +11,29 @@ interface Case {
 }
 
 const same = (given: unknown): Case => ({ given, wanted: given });
+const zoned = fc
+  .tuple(
+    fc.bigInt(-(10n ** 19n), 10n ** 19n),
+    fc.constantFrom("UTC", "Europe/Berlin", "Africa/Monrovia", "+05:45"),
+    fc.constantFrom("iso8601", "hebrew"),
+  )
+  .map(([at, zone, calendar]) => new Temporal.ZonedDateTime(at, zone, calendar));
+const temporal = fc.oneof(
+  zoned.chain((at) =>
+    fc.constantFrom<unknown>(
+      at,
+      at.toInstant(),
+      at.toPlainDateTime(),
+      at.toPlainDate(),
+      at.toPlainTime(),
+      at.toPlainDate().toPlainYearMonth(),
+      at.toPlainDate().toPlainMonthDay(),
+    ),
+  ),
+  fc
+    .tuple(fc.constantFrom("days", "minutes", "milliseconds"), fc.integer())
+    .map(([unit, count]) => Temporal.Duration.from({ [unit]: count })),
+);
 const kept = fc.oneof(
   fc.string({ unit: "binary" }),
   fc.double({ noNaN: true, noDefaultInfinity: true }).map((number) => number + 0 || 0),
@@ -19,13 +42,14 @@ const kept = fc.oneof(
   fc.uint8Array().map((bytes) => Buffer.from(bytes).subarray(1)),
   fc.float32Array(),
   fc.bigInt64Array(),
+  fc.bigInt(),
+  temporal,
 );
+/** Only a step keeps these. */
+const INVALID: unknown[] = [Number.NaN, Infinity, new Date(Number.NaN)];
 const refused = fc.constantFrom<unknown>(
-  Number.NaN,
-  Infinity,
-  1n,
+  ...INVALID,
   Symbol("a"),
-  new Date(Number.NaN),
   new Set([1]),
   new Map([[1, 2]]),
   { [Symbol("or")]: 1 },
@@ -76,7 +100,7 @@ async function carry(way: string, given: unknown): Promise<unknown[]> {
   const arrived: unknown[] = [];
   const note = ({ input }: HandlerContext) => void arrived.push(input);
   const ways: Record<string, (context: HandlerContext) => Promise<unknown>> = {
-    step: ({ step }) => step("a", () => given),
+    step: async ({ step }) => (await step("a", () => ({ given }))).given,
     message: ({ receive }) => receive("a", { timeoutSeconds: 9 }),
     "child's input": ({ children }) => children("a", [{ work: "note", input: given }]),
     "child's result": async ({ children }) =>
@@ -98,7 +122,7 @@ async function carry(way: string, given: unknown): Promise<unknown[]> {
   return way === "result" ? [result] : arrived;
 }
 
-it.each(["input", "result", "step", "message", "child's input", "child's result"])(
+it.each(["input", "result", "message", "child's input", "child's result"])(
   "as a %s, a value comes back equal or is refused with its path",
   (way) =>
     fc.assert(
@@ -106,7 +130,7 @@ it.each(["input", "result", "step", "message", "child's input", "child's result"
         if (refusedAt === undefined) {
           const arrived = await carry(way, given);
           expect(arrived.length).toBeGreaterThan(0);
-          for (const one of arrived) expect(one).toStrictEqual(wanted);
+          for (const one of arrived) expect(comparable(one)).toStrictEqual(comparable(wanted));
         } else {
           const path = way.endsWith("input")
             ? `/${["input", ...refusedAt].join("/")}:`
@@ -116,3 +140,27 @@ it.each(["input", "result", "step", "message", "child's input", "child's result"
       }),
     ),
 );
+
+/** Temporal's values have no own fields, so they are compared by their getters. */
+function comparable(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(comparable);
+  if (typeof value !== "object" || value === null) return value;
+  const prototype = Object.getPrototypeOf(value);
+  const read = (name: string) => [name, comparable(Reflect.get(value, name))];
+  if (prototype === Object.prototype) return Object.fromEntries(Object.keys(value).map(read));
+  if (!prototype[Symbol.toStringTag]?.startsWith("Temporal.")) return value;
+  const members = Object.entries(Object.getOwnPropertyDescriptors(prototype));
+  return [
+    prototype[Symbol.toStringTag],
+    ...members.flatMap(([name, { get }]) => (get ? read(name) : [])),
+  ];
+}
+
+it("a step keeps each value that a call accepts", () =>
+  fc.assert(
+    fc.property(fc.oneof(value, fc.constantFrom(...INVALID).map(same)), async (one) => {
+      fc.pre(one.refusedAt === undefined);
+      const arrived = await carry("step", one.given);
+      expect(arrived.map(comparable)).toStrictEqual([one.wanted, one.wanted].map(comparable));
+    }),
+  ));

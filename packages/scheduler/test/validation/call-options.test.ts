@@ -165,7 +165,6 @@ describe("input", () => {
     [/invalid Date\)\s+help/, new Date(Number.NaN)],
     [/Map\)\s+help: .*fromEntries/, new Map()],
     [/Set\)\s+help: .*array/, new Set()],
-    [/bigint\)\s+help: .*string/, 1n],
     [/WeakRef\)\s+help/, new WeakRef({})],
     [/function\)\s+help/, () => 1],
     [/NaN\)\s+help: .*finite/, Number.NaN],
@@ -202,7 +201,7 @@ describe("what a route may pass on", () => {
     ["a synced schedule", (test) => test.sync([{ ...nightly, schedule: "x" }], { owner: "shop" })],
     ["a retry policy", (test) => test.enqueue({ work: "report", backoffLimit: -1 })],
     ["a Job of a list", (test) => test.enqueueMany([{ work: "report", backoffLimit: -1 }])],
-    ["an input", (test) => test.enqueue({ work: "report", input: 1n })],
+    ["an input", (test) => test.enqueue({ work: "report", input: new Map() })],
   ])("isCallError knows the refusal of %s", async (_, call) => {
     const error = await call(fresh()).catch((thrown: unknown) => thrown);
     expect(isCallError(error) && error.code).toMatch(/^(invalidArgument|[a-z-]+\.[a-z.-]+)$/);

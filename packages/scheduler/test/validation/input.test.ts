@@ -67,7 +67,7 @@ describe("invalid input is refused at once, with the fix", () => {
     [{ work: "report", startAt: new Date("soon") }, /startAt must be a Date/],
     [{ work: "report", id: "big", input: big }, /input of big has 274 KiB, at most 256 are/],
     [{ work: "report", input: cyclic }, /contains itself/],
-    [{ work: "report", input: { sum: 1n } }, /\/input\/sum: is not JSON/],
+    [{ work: "report", input: { sum: Number.NaN } }, /\/input\/sum: is not JSON/],
     [{ work: "report", input: new Map() }, /\/input: is not JSON/],
   ])("a Job %#", async (job, message) => {
     const test = fresh();

@@ -73,7 +73,6 @@ describe("an input", () => {
     ["a symbol key", { [Symbol("or")]: 1 }],
     ["a list with a field", Object.assign([1], { total: 9 })],
     ["NaN", Number.NaN],
-    ["a bigint", 1n],
   ])("with %s is refused with its path", async (_, lost) => {
     const input = [Object.assign(new ContactAdded(), { lost })];
     await expect(open().test.enqueue({ work: "note", input })).rejects.toThrow("/input/0/lost");
@@ -105,19 +104,20 @@ describe("an input", () => {
   it("of ten times the ceiling is refused before it is read", async () => {
     const { test } = open({ maxInputBytes: 8 * 2 ** 20 });
     let reads = 0;
-    const part = Object.defineProperty(new ContactAdded(), "text", {
-      get: () => ++reads && "x".repeat(2 ** 20),
-      enumerable: true,
+    const part = () =>
+      Object.defineProperty(new ContactAdded(), "text", {
+        get: () => ++reads && "x".repeat(2 ** 20),
+        enumerable: true,
+      });
+    await expect(
+      test.enqueue({ work: "note", input: Array.from({ length: 80 }, part) }),
+    ).rejects.toMatchObject({
+      code: "limitExceeded",
+      message: expect.stringMatching(
+        /at most 8192 are allowed: store it elsewhere and pass its key$/,
+      ),
     });
-    await expect(test.enqueue({ work: "note", input: Array(80).fill(part) })).rejects.toMatchObject(
-      {
-        code: "limitExceeded",
-        message: expect.stringMatching(
-          /at most 8192 are allowed: store it elsewhere and pass its key$/,
-        ),
-      },
-    );
-    expect(reads).toBe(16);
+    expect(reads).toBe(9);
   });
 });
 

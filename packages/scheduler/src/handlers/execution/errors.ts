@@ -44,7 +44,8 @@ export async function asPermanent<T>(call: string, run: () => T | Promise<T>): P
     return await run();
   } catch (error) {
     if (!isCallError(error)) throw error;
-    const { message, code } = error;
-    throw Object.assign(new PermanentError(`${call}: ${message}`), { code });
+    const { message, code, cause } = error;
+    const fields = cause === undefined ? { code } : { code, cause };
+    throw Object.assign(new PermanentError(`${call}: ${message}`), fields);
   }
 }

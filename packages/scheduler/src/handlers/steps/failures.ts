@@ -3,7 +3,7 @@
 // a rate limit, unless a later operation has succeeded and `failuresToRepeat` does not name it.
 
 import { quote } from "@mesh/input";
-import { roundOf } from "@mesh/jobs/internal";
+import { budgetOf, roundOf } from "@mesh/jobs/internal";
 import { PermanentError } from "../../errors/errors.ts";
 import {
   copyError,
@@ -12,8 +12,10 @@ import {
   type Flaw,
   missingError,
 } from "../../errors/replayed-error.ts";
+import { lossesBehind } from "../../model/encoding/lost-values.ts";
 import { notesOf } from "../../model/job-state.ts";
 import {
+  lossName,
   type Origin,
   type Position,
   type StoredOperation,
@@ -188,8 +190,9 @@ export function failuresOf(
     /**
      * Forgets the failures whose operations run again after the handler's error. A
      * rate limit does not end the round, so it also forgets the failures without a later success.
+     * It also notes the steps whose lost parts have caused the error, for a manual retry.
      */
-    forget(received: Received, thrown: Thrown, isRateLimit: boolean): Promise<void> {
+    async forget(received: Received, thrown: Thrown, isRateLimit: boolean): Promise<void> {
       for (const { stored: call, origin } of isRateLimit ? [...saved, ...unsaved] : [])
         if (origin) addOvertaker({ ...origin, call });
       for (const one of isRateLimit ? [...saved, ...unsaved] : []) resetTries(one.stored);
@@ -197,7 +200,10 @@ export function failuresOf(
       const unhandled = isRateLimit ? saved.filter((one) => !isHandled(one)).map(orderOf) : [];
       const repeated = [...failuresToRepeat(received, thrown)];
       toForget.push(...unhandled, ...repeated.filter((order) => journal.isFollowed(order, true)));
-      return save();
+      await save();
+      const budget = JSON.stringify({ value: budgetOf(stateOf(execution)) });
+      for (const order of lossesBehind(thrown.error, execution.record.id))
+        await journal.save(lossName(order), budget);
     },
   };
 }

@@ -1,6 +1,6 @@
 import { type Instant, mapOf, quote } from "@mesh/input";
 import { budgetOf } from "@mesh/jobs/internal";
-import { decodeValue } from "../../model/encoder.ts";
+import { decodeValue } from "../../model/encoding/decoder.ts";
 import type { ReceiveOptions } from "../../model/handler-context.ts";
 import { isTimeout, operationName } from "../../model/journal-entries.ts";
 import { storedName } from "../../model/stored-names.ts";

@@ -1,21 +1,22 @@
 import { type Check, type Instant, mapOf, quote } from "@mesh/input";
 import { backoffLimitOf, checkUnusedDelays, shapesOfRetries } from "@mesh/jobs/internal";
 import { PermanentError } from "../../errors/errors.ts";
-import { holdInstanceTests } from "../../errors/instance-tests.ts";
-import { decodeValue } from "../../model/encoder.ts";
 import type { StepContext, StepOptions } from "../../model/handler.ts";
-import { type Entry, operationName, withLosses } from "../../model/journal-entries.ts";
-import { decodeOutcome, encodeOutcome } from "../../model/values.ts";
+import { operationName } from "../../model/journal-entries.ts";
 import { duration, oneStart, startAtOf } from "../../validation/durations.ts";
 import { anyValue, check } from "../../validation/input.ts";
-import { fatal, SNOOZE } from "../execution/errors.ts";
+import { SNOOZE } from "../execution/errors.ts";
 import { currentTime } from "../execution/outage.ts";
 import { dueTime } from "./journal.ts";
 import { type Condition, checkName, type Operation, RANK, type Ready } from "./operation.ts";
 import type { StepsState } from "./state.ts";
+import {
+  decodeStepResult,
+  encodeStepResult,
+  needsNewResult,
+  replayStepResult,
+} from "./step-results.ts";
 import { retriesOf, runOnce, type StepStart } from "./tries.ts";
-
-const MAX_STEP_BYTES = 8 * 2 ** 20;
 
 /**
  * The operation for `step`. It runs `body` when that is due: after a delay, and after each backoff.
@@ -34,16 +35,6 @@ export function stepOperation(
   const { key, delaySeconds, startAt } = options;
   const stored = operationName("step", name, key);
   const isImmediate = (delaySeconds ?? startAt) === undefined;
-  const subject = `the result of the step ${quote(name)}`;
-  const resultOf = ({ error, losses, origin, ...encoded }: Partial<Entry>): unknown => {
-    const outcome = withLosses(encoded, losses);
-    if (outcome.types?.some(([, type]) => type === "Error")) holdInstanceTests(execution);
-    if (error === undefined) return decodeValue(outcome, subject);
-    const what = `the step ${quote(stored)} finished, but its result was not stored`;
-    const refusal = new PermanentError(`${what}: ${error}`);
-    // Up to format 8 a handler could catch this, and a Job that waits may have done so.
-    throw origin ? fatal(refusal) : refusal;
-  };
   // The loser of a race can end after its Job, which has no use for its entry then.
   const unlessFinished = (error: unknown): void => {
     if (state.phase !== "closed" || !state.hasReturned) throw error;
@@ -57,7 +48,8 @@ export function stepOperation(
     isImmediate,
     async open(journal) {
       const entry = journal.get(stored);
-      if (entry) return { position: entry.position, read: () => resultOf(entry) };
+      if (entry && !needsNewResult(execution, journal, entry))
+        return { position: entry.position, read: () => replayStepResult(execution, name, entry) };
       checkOptions(name, options, [optionsShape, usesAllDelays]);
       const tries = hasRetries(options)
         ? retriesOf(execution, journal, stored, options)
@@ -72,13 +64,12 @@ export function stepOperation(
           return control.retry(error, whenDue(next, run));
         }
         if (value === SNOOZE) throw value;
-        const encoded = encodeOutcome(value, { maxBytes: MAX_STEP_BYTES, allowsLosses: true });
-        const json = journal.admitResult(encoded);
         const fields = { position: control.end() };
+        const [json, outcome] = encodeStepResult(journal, name, value);
         // After `complete`, store no step: the handler's transaction decides whether this work
         // counts.
         if (!execution.completing) await journal.save(stored, json, fields).catch(unlessFinished);
-        return resultOf(decodeOutcome(json));
+        return decodeStepResult(execution, name, { ...outcome, ...fields });
       };
       if (tries?.next) return whenDue(tries.next, run);
       const now = await currentTime(execution);

@@ -1,0 +1,44 @@
+// Compares the copy that a handler gets from a step with what the step returned.
+
+/** Each path of the original that the copy neither reads alike nor refuses with that path. */
+export function misreadsOf(original: unknown, copy: unknown): string[] {
+  const misreads: string[] = [];
+  const seen = new Set<unknown>();
+  const compare = (one: unknown, read: () => unknown, path: string[]): undefined => {
+    let other: unknown;
+    try {
+      other = read();
+      if (typeof one === "function") return void (other as () => void)();
+      if (Object(one) === one && Object(other) === other) {
+        if (one instanceof Date) return compare(+one, () => +(other as Date), path);
+        if (Buffer.isBuffer(one)) return compare(0, () => one.compare(other as Buffer), path);
+        if (seen.has(one)) return;
+        seen.add(one);
+        for (const name of membersOf(one as object))
+          compare(Reflect.get(one as object, name), () => Object(other)[name], [...path, name]);
+        return;
+      }
+      if (!Object.is(one, other)) misreads.push(`${path.join(".")}: ${String(other)}`);
+    } catch (error) {
+      const { message } = error as Error;
+      const at = /was not stored whole: JSON cannot hold the [\w ]+?(?: at (.*?))?: /.exec(message);
+      const isAbove = at && `${path.join(".")}.`.startsWith(at[1] ? `${at[1]}.` : "");
+      if (!isAbove) misreads.push(`${path.join(".")} threw: ${message}`);
+    }
+  };
+  compare(original, () => copy, []);
+  return misreads;
+}
+
+/** Own fields, hidden ones too, and the getters of classes. */
+function membersOf(value: object): string[] {
+  const names = Object.getOwnPropertyNames(value);
+  let outer = Object.getPrototypeOf(value);
+  for (; outer && Object.getPrototypeOf(outer); outer = Object.getPrototypeOf(outer)) {
+    const members = Object.entries(Object.getOwnPropertyDescriptors(outer));
+    names.push(...members.flatMap(([name, { get }]) => (get ? name : [])));
+  }
+  const isMethod = (name: string) =>
+    !Object.keys(value).includes(name) && typeof Reflect.get(value, name) === "function";
+  return names.filter((name) => name !== "stack" && !isMethod(name));
+}
