@@ -26,7 +26,14 @@ export { isLabel } from "./label.ts";
 export { editDistance, foldWord, nearestName, renameHelp } from "./nearest-name.ts";
 export { type ParsedInstant, parseInstant } from "./parse-instant.ts";
 export { isPathWithin } from "./path-within.ts";
-export { findSecrets, hideSecrets, isSecretVariable } from "./secret-text.ts";
+export { isCredentialName, mentionsCredential } from "./secret-names.ts";
+export {
+  findSecrets,
+  hideSecrets,
+  isSecretVariable,
+  isSwitch,
+  type Secret,
+} from "./secret-text.ts";
 export {
   type Check,
   checkText,

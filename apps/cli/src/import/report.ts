@@ -1,7 +1,7 @@
 import type { Manifest } from "@mesh/declaration";
 import { formatManifestYaml } from "@mesh/declaration/yaml";
 import { type Entry, type Fault, hasMoved, type NextStart, nextStarts } from "@mesh/importers";
-import { formatDiagnostic, hideSecrets } from "@mesh/input";
+import { findSecrets, formatDiagnostic } from "@mesh/input";
 import { badInput, CommandError } from "../errors/command-error.ts";
 import { parseCount } from "../input/instants.ts";
 import { nameOfGiven } from "../input/text-files.ts";
@@ -156,7 +156,10 @@ function leftOut(entries: readonly Entry[], { file, text }: Source): CommandErro
     causes.set(key, cause);
   }
   // The length is unchanged, so that offsets stay valid.
-  const { text: shown } = hideSecrets(text, (value) => "*".repeat(value.length));
+  const shown = findSecrets(text, "script").reduce(
+    (rest, { start, end }) => rest.slice(0, start).padEnd(end, "*") + rest.slice(end),
+    text,
+  );
   const frames = [...causes.values()].map(({ fault, places }) =>
     formatDiagnostic(
       { ...fault, pointer: listOf([...places]) },

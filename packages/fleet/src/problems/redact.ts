@@ -1,5 +1,12 @@
 import { stripVTControlCharacters } from "node:util";
-import { hideSecrets, isSecretVariable, knownValueFinder, maskRanges } from "@mesh/input";
+import {
+  findSecrets,
+  hideSecrets,
+  isSecretVariable,
+  isSwitch,
+  knownValueFinder,
+  maskRanges,
+} from "@mesh/input";
 import type { JobState } from "@mesh/jobs";
 import type { NodeRecord } from "../db/tables.ts";
 import { MASK } from "../masking/secret-mask.ts";
@@ -19,12 +26,7 @@ export function redact(raw: string, values: readonly string[]): string {
   // Colour codes within a value, as from grep, would hide it here but not from a reader.
   const text = stripVTControlCharacters(raw);
   const ranges = knownValueFinder(values, LENGTHS)(text, { isCutAtStart: true });
-  // A plain word after a colon continues a sentence, as in "invalid token: expired".
-  const isProse = (value: string, before: string): boolean =>
-    /:\s+$/.test(before) && /^\p{L}+[.,:]?$/u.test(value);
-  const hide = (value: string, before: string): string =>
-    isProse(value, before) || value.includes(MASK) ? value : MASK;
-  return hideSecrets(maskRanges(text, ranges, MASK), hide).text;
+  return hideSecrets(maskRanges(text, ranges, MASK), "text", MASK);
 }
 
 interface Values {
@@ -97,10 +99,8 @@ const RANDOM_PART = /(?<![a-z\d])(?=[a-z]*\d)(?=\d*[a-z])[a-z\d]{20,}/gi;
 export function passwordsOf(work: Work): readonly string[] {
   const found: string[] = [];
   const collect = (text: string): void => {
-    hideSecrets(text, (value) => {
-      found.push(value.replace(/^(["'])(.*)\1$/, "$2"));
-      return value;
-    });
+    for (const { start, end } of findSecrets(text, "script"))
+      found.push(text.slice(start, end).replace(/^(["'])(.*)\1$/, "$2"));
   };
   collect(work.command?.join(" ") ?? "");
   for (const [name, value] of Object.entries(work.environment ?? {})) {
@@ -109,7 +109,7 @@ export function passwordsOf(work: Work): readonly string[] {
     // Only the name is judged here, so that the host in a database's address stays readable.
     const isLikely = SECRET_NAMES.some((part) => part.test(name)) && !SETTING_NAME.test(name);
     const hasSecretName = isLikely || isSecretVariable(name, "value");
-    if (hasSecretName && !/^(?:[01]|true|false|yes|no|on|off)$/i.test(value)) found.push(value);
+    if (hasSecretName && !isSwitch(value)) found.push(value);
   }
   return found;
 }

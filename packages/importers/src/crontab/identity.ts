@@ -28,7 +28,7 @@ export function identityOf({ command = [], environment = {}, image }: JobTemplat
     .map(([name, value]) => `${name}=${value}`);
   const repository = image === UNUSED_IMAGE ? [] : [`image ${repositoryOf(image)}`];
   return {
-    command: hideSecrets(withoutPasswords(command[2] ?? "").script).text,
+    command: hideSecrets(withoutPasswords(command[2] ?? "").script, "script"),
     facts: [...settings, ...repository].sort(),
   };
 }

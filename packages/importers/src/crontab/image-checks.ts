@@ -52,7 +52,7 @@ export interface ImageContext {
 
 /** Leaves a line out for all that it needs of its machine and does not get. */
 export function checkInImage(line: CronCommand, context: ImageContext, draft: Draft): void {
-  const command = hideSecrets(withSettings(line), () => "$SECRET").text;
+  const command = hideSecrets(withSettings(line), "script", "$SECRET");
   for (const { test, ...obstacle } of RULES)
     if (test(command, line.settings)) draft.leaveOut({ ...obstacle, help: ON_HOST });
   if (line.user === undefined && USES_NAME.test(command)) {

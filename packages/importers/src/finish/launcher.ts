@@ -1,10 +1,10 @@
 // A manifest has no working directory, and expands no variable. Work that needs either starts
 // through a shell, which prepares the process and then replaces itself with the program.
 import type { JobTemplate } from "@mesh/declaration";
-import { findSecrets } from "@mesh/input";
 import type { Draft } from "../model/draft.ts";
 import type { ImportOptions } from "../model/entry.ts";
 import { UNUSED_IMAGE } from "../model/templates.ts";
+import { firstPassword } from "../shell/passwords.ts";
 import { isShell, ownScriptIndex, quoteWord, splitWords } from "../shell/words.ts";
 
 const hasReference = (text: string): boolean => text.includes("\0");
@@ -26,7 +26,7 @@ export function withLauncher(
   const own = [...(entrypoint ?? []), ...command];
   const script = ownScriptIndex(entrypoint ?? [], command);
   const plainWords = own.filter((_, index) => index !== script).map(quoteWord);
-  const isInline = own.some(hasReference) || findSecrets(plainWords.join(" ")).length > 0;
+  const isInline = own.some(hasReference) || firstPassword(plainWords.join(" ")) !== undefined;
   if (steps.length === 0 && !isInline) return template;
 
   // On a host, the first word is the program.

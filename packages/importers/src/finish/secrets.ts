@@ -46,5 +46,8 @@ export function splitScript(template: JobTemplate, draft: Draft): Split {
 /** A quoted source without these values, and without what else looks like a secret. */
 export function hideValues(text: string, values: readonly string[]): string {
   const long = values.filter(({ length }) => length >= 4);
-  return hideSecrets(long.reduce((rest, value) => rest.replaceAll(value, "***"), text)).text;
+  return hideSecrets(
+    long.reduce((rest, value) => rest.replaceAll(value, "***"), text),
+    "script",
+  );
 }

@@ -142,7 +142,7 @@ function checkVariables(job: OfeliaJob, source: Source, draft: Draft): void {
     [name, schedule, labels.get("no-overlap"), labels.get("container"), labels.get("pull")],
     pairsOf(source.services.get(holder)?.labels).get("ofelia.enabled"),
     needsNoZone(schedule) || source.zone.timeZone,
-    [needs, rest, hideSecrets(command.join(" ")).text],
+    [needs, rest, hideSecrets(command.join(" "), "script")],
   ];
   source.unknownIn(used).forEach(draft.leaveOut);
 }

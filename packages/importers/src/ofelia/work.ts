@@ -138,7 +138,7 @@ function commandLine(entrypoint: unknown, args: unknown): Partial<JobTemplate> {
 /** Leaves out a job that used what only its running container has. */
 function checkSharing({ template, mounts = [] }: Work, { needsDocker }: WorkContext): void {
   const { command = [], volumeClaims = [], environment = {} } = template;
-  const text = hideSecrets(commandText(command)).text;
+  const text = hideSecrets(commandText(command), "script");
   const obstacles: Obstacle[] = dataPaths(text)
     .filter((path) => ![...mounts, ...volumeClaims].some((one) => isPathWithin(path, one.target)))
     .map((path) => {

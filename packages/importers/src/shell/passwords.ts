@@ -1,5 +1,5 @@
 // Takes the passwords out of a script, so that its shell reads each from a variable.
-import { findSecrets, isSecretVariable } from "@mesh/input";
+import { findSecrets, isSecretVariable, isSwitch, type Secret } from "@mesh/input";
 import { type Character, readCharacters } from "./words.ts";
 
 /** A script without its passwords. */
@@ -36,7 +36,7 @@ export function withoutPasswords(given: string): CleanScript {
     return isSecretVariable(name, value) ? `${name}="$${variableFor(name, value)}" ` : all;
   });
   for (let count = 0; count < MAX_PASSWORDS; count++) {
-    const [found] = findSecrets(script);
+    const found = firstPassword(script);
     if (found === undefined) return { script, variables, hasPassword: false };
     const span = spanOf(script, found);
     if (span === undefined) break;
@@ -49,6 +49,10 @@ export function withoutPasswords(given: string): CleanScript {
   return { script, variables, hasPassword: true };
 }
 
+/** A switch such as `use_token=1` is no password. */
+export const firstPassword = (script: string): Secret | undefined =>
+  findSecrets(script, "script").find(({ start, end }) => !isSwitch(script.slice(start, end)));
+
 /** Words in which more follows an unquoted password: JSON, mount options, and a bot's URL. */
 const LISTS: readonly { before: RegExp; after?: RegExp; separator: RegExp }[] = [
   { before: /["']:\s*$/, separator: /[,}]/ },
@@ -59,7 +63,7 @@ const LISTS: readonly { before: RegExp; after?: RegExp; separator: RegExp }[] = 
 /** The characters of a password and their value, if that is literal text. */
 function spanOf(
   script: string,
-  { at, value: { length } }: { readonly at: number; readonly value: string },
+  { start: at, end }: Secret,
 ): { readonly first: Character; readonly after: Character; readonly value: string } | undefined {
   if (isInHereDocument(script.slice(0, at))) return undefined;
   const characters = readCharacters(script);
@@ -67,8 +71,7 @@ function spanOf(
   const { depth, quote } = characters[from] as Character;
   // The search for passwords does not know that a quote can end the string around one.
   const ends = (one: Character, index: number): boolean =>
-    index >= from &&
-    (one.at >= at + length || (one.depth === depth && one.text === "" && quote !== ""));
+    index >= from && (one.at >= end || (one.depth === depth && one.text === "" && quote !== ""));
   let to = characters.findIndex(ends);
   const textAt = (index: number): string => characters[index]?.text ?? "";
   const firstFrom = (start: number, pattern: RegExp): number => {
@@ -80,7 +83,7 @@ function spanOf(
     to = firstFrom(from + 1, new RegExp(textAt(from)));
     from += 1;
   } else if (quote !== "" || textAt(from) !== "") {
-    const [before, after] = [script.slice(0, at), script.slice(at, at + length)];
+    const [before, after] = [script.slice(0, at), script.slice(at, end)];
     const list = LISTS.find((one) => one.before.test(before) || one.after?.test(after));
     if (list !== undefined) to = firstFrom(from, list.separator);
   }

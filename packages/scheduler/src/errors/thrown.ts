@@ -1,5 +1,5 @@
 import { fitText, MAX_MESSAGE_BYTES } from "@mesh/jobs/internal";
-import { mayBePrivateField, mayHoldSecret, OMITTED, withoutCredentials } from "./credentials.ts";
+import { mayBePrivateField, OMITTED, withoutCredentials } from "./credentials.ts";
 
 /** An error can have an `exitCode` of its own, for the rules of a `failurePolicy`. */
 export function exitCodeOf(error: unknown, fallback = 1): number {
@@ -121,7 +121,7 @@ const MAX_FIELD_LENGTH = 200;
 function bulkyKeys(error: unknown): readonly string[] {
   return keysOf(error).filter((key) => {
     const value = fieldOf(error, key);
-    if (typeof value === "string") return value.length > MAX_FIELD_LENGTH || mayHoldSecret(value);
+    if (typeof value === "string") return value.length > MAX_FIELD_LENGTH;
     return typeof value !== "number" && typeof value !== "boolean";
   });
 }

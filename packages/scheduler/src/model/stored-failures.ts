@@ -2,7 +2,6 @@
 // journal entries, each of which adds failures and forgets earlier ones.
 
 import { isCurrentRound, type Round } from "@mesh/jobs/internal";
-import type { Encoded } from "../errors/replayed-error.ts";
 import type { WorkState } from "./job-state.ts";
 import type { Entry, Origin, Position } from "./journal-entries.ts";
 import { storedName } from "./stored-names.ts";
@@ -32,6 +31,36 @@ export interface Failure {
   readonly isMissing?: true;
   readonly flaw?: string;
 }
+
+/** The copy of an error, as JSON. An array is a value with its type. */
+export type Encoded =
+  | null
+  | boolean
+  | number
+  | string
+  | readonly ["undefined"]
+  | readonly ["number" | "bigint" | "date" | "buffer" | "temporal", string]
+  | readonly ["array" | "set" | "map", readonly Encoded[]]
+  | readonly ["array" | "set", readonly Encoded[], "cut"]
+  | readonly ["map", readonly Encoded[], "Headers"]
+  | readonly ["instance", string, readonly Field[], LostClass?];
+
+/**
+ * A class that was not listed, its methods, its base classes that were not listed either, and
+ * whether it is no `class … extends Error`, so that `onInstanceTest` cannot see a test for it.
+ */
+export type LostClass = readonly [
+  name: string,
+  methods: readonly string[],
+  bases?: readonly string[],
+  isUnseen?: boolean,
+];
+
+export type Field = readonly [
+  key: string | readonly [symbol: string],
+  Encoded,
+  isEnumerable: boolean,
+];
 
 export const orderOf = ({ position }: Failure): number => position.order;
 

@@ -66,6 +66,9 @@ describe("a stored error", () => {
     {
       request: Object.assign(new EventTarget(), { _requestOptions: { ca: "s3cret" }, x: "s3cret" }),
     },
+    { cmd: "mongodump -p s3cret", stderr: Buffer.from("docker login -p s3cret") },
+    { token: "s3cret", secret: "s3cret", errors: { password: { value: "s3cret" } } },
+    { response: { header: { "set-cookie": "s3cret" } }, requestHeaders: { vendor: "s3cret" } },
     { cmd: "mysql -ps3cret", spawnargs: ["s3cret"], _password: "s3cret" },
   ])("holds no credential of %o", async (fields) => {
     const cause = Object.assign(new Error("status 502"), fields);
@@ -84,7 +87,7 @@ describe("a stored error", () => {
     const { copy } = await replayOf({ ...kept, headers, config: { url: "/a" } });
     expect([copy._tag, copy.maxTokens, copy.response]).toEqual(Object.values(kept));
     expect([copy.headers.get("Retry-After"), [...copy.headers]]).toEqual(["7", [...headers]]);
-    expect(copy.config.url).toBe("[omitted]");
+    expect(copy.config.url).toBe("/a");
   });
 
   it.each<object>([
@@ -96,9 +99,34 @@ describe("a stored error", () => {
     { response: { _data: { reason: "limit" }, _links: { next: "/a?page=2" } } },
     { url: "/a?sort_key=name&idempotency_key=7", [`token_${"1".repeat(60)}_id`]: "t1" },
     { filter: "is:open -label:bug", hint: "run again with --force" },
+    { header: "Amount", headers: ["Name", "Amount"], key: "reports/17.csv", code: "badColumn" },
+    { token: "}", expectedToken: "line12", tokens: [{ type: "name", value: "total" }] },
+    { secret: "db-password", authorization: "pending", cookie: "denied", pass: "gold" },
+    { errors: { password: ["zu kurz"] }, data: { password: "must have 12 characters" } },
+    { detail: "Key (email)=(ada@example.com) already exists.", constraint: "users_email_key" },
+    { command: "git push --force", shortMessage: "Command failed: git push --force" },
+    { config: { method: "post", url: "/v1/orders/17", headers: { Accept: "text/csv" } } },
+    { Key: "a/b1234567.csv", $metadata: { httpStatusCode: 404 }, $fault: "client" },
+    { amount: 2n ** 70n },
   ])("keeps the ordinary fields of %o", async (fields) => {
     const { copy } = await replayOf(Object.assign(new Error("no"), fields));
     expect({ ...copy }).toEqual(fields);
+  });
+
+  it.each<object>([
+    { password: "hunter", smtpPass: "hunter", apiKey: "hunter" },
+    { config: { auth: { username: "ada", password: "hunter" }, headers: { Cookie: "hunter" } } },
+    { config: { url: "/login", data: "pin=hunter" }, options: { token: "hunter" } },
+  ])("holds no credential that is a plain word in %o", async (fields) => {
+    const { stored } = await replayOf(Object.assign(new Error("no"), fields));
+    expect(stored).not.toContain("hunter");
+  });
+
+  it("keeps the values of Temporal", async () => {
+    const at = Temporal.ZonedDateTime.from("2027-03-01T12:00[Europe/Berlin]");
+    const wait = Temporal.Duration.from({ milliseconds: 1_500 });
+    const { copy } = await replayOf(Object.assign(new Error("no"), { at, retry: { wait } }));
+    expect([copy.at.equals(at), copy.retry.wait.milliseconds]).toEqual([true, 1_500]);
   });
 
   it("keeps the headers of a response of Node.js", async () => {
@@ -143,6 +171,19 @@ describe("a stored error", () => {
     const { copy } = await replayOf(new Error("x".repeat(300_000)));
     expect(copy.message).toMatch(/xxx/);
   });
+
+  it.each<[string, unknown]>([
+    ["string", "x".repeat(2_000_000)],
+    ["buffer", Buffer.alloc(2_000_000)],
+    ["list", Array.from({ length: 50_000 }, (_, id) => ({ id }))],
+    ["object", Object.fromEntries(Array.from({ length: 50_000 }, (_, id) => [`k${id}`, id]))],
+    ["graph", Array.from({ length: 30 }).reduce((inner) => Array(50).fill(inner), "x")],
+  ])("with a huge %s keeps its class and its other fields", async (_, body) => {
+    const rest = { code: "E1", retry: { after: { seconds: 7 } } };
+    const { copy } = await replayOf(Object.assign(new RangeError("no"), { body }, rest));
+    expect(copy).toBeInstanceOf(RangeError);
+    expect(copy).toMatchObject(rest);
+  });
 });
 
 it.each(["in a step", "after a wait"])(
@@ -157,3 +198,13 @@ it.each(["in a step", "after a wait"])(
     expect([(await run()).result, warnings()]).toEqual(["invoice", []]);
   },
 );
+
+it("a handler that reads a field which was cut goes on", async () => {
+  const call = failing(1, Object.assign(new Error("no"), { body: `<h1>${"x".repeat(300_000)}` }));
+  const { run } = schedulerOf(async ({ step, receive }) => {
+    const start = await step("call", call).catch((error) => error.body.slice(0, 4));
+    await receive("go", DAY);
+    return step("tell", () => start);
+  });
+  expect((await run()).result).toBe("<h1>");
+});

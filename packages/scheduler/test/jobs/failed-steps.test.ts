@@ -287,12 +287,12 @@ describe.each(EVERY_TRACKING)("%s", (_, schedulerOf) => {
   );
 
   it.each(["step", "return"])("a branch on an omitted field fails before its %s", async (other) => {
-    const config = { url: "/cards", headers: {} };
+    const config = { url: "/hooks/Xy7pQ2mZ9k", headers: {} };
     const { calls, runner } = stepsOf(() => Object.assign(new Error("no"), { config }));
     const { run } = await schedulerOf(async (context) => {
       const run = runner(context);
       const error = await run("card", 1).catch((caught) => caught);
-      if (error.config.url !== "/cards") return other === "step" && run("wrong");
+      if (error.config.url !== "/hooks/Xy7pQ2mZ9k") return other === "step" && run("wrong");
       await run("invoice");
       return context.receive("go", DAY);
     });

@@ -58,7 +58,8 @@ it("the stored message omits an HTTP client's request and headers", () => {
   };
   const error = Object.assign(new Error("502"), fields, {
     sent: ["private"],
-    token: "private",
+    token: "private7Xq",
+    password: "private",
     input: "postgres://u:private@h",
     url: "/a?key=private",
     cmd: "psql -W private",

@@ -158,7 +158,7 @@ describe("the error of onFailed", () => {
 
   it("lacks what was omitted or truncated, and keeps the rest", async () => {
     const long = "x".repeat(9_000);
-    const error = await reported({ message: long, token: "t", size: 9, body: long, code: "E" });
+    const error = await reported({ message: long, apiKey: "t", size: 9, body: long, code: "E" });
     expect({ ...error }).toEqual({ name: "Error", code: "E", size: 9 });
   });
 });

@@ -5,13 +5,6 @@
 import { quote } from "@mesh/input";
 import { budgetOf, roundOf } from "@mesh/jobs/internal";
 import { PermanentError } from "../../errors/errors.ts";
-import {
-  copyError,
-  decodeError,
-  errorClasses,
-  type Flaw,
-  missingError,
-} from "../../errors/replayed-error.ts";
 import { lossesBehind } from "../../model/encoding/lost-values.ts";
 import { notesOf } from "../../model/job-state.ts";
 import {
@@ -41,6 +34,7 @@ import { RateLimitError } from "../execution/rate-limit.ts";
 import { RetryAfterError } from "../execution/retry-after.ts";
 import type { Journal } from "./journal.ts";
 import type { Operation, Replayed } from "./operation.ts";
+import { copyError, decodeError, errorClasses, type Flaw, missingError } from "./replayed-error.ts";
 
 /** The most failures that a Job stores, because a handler can repeat a failed step forever. */
 const MAX_FAILURES = 1_000;

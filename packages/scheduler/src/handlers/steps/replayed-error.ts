@@ -1,43 +1,44 @@
 // A handler tests a caught error with `instanceof` and reads its fields, so a replayed one must
-// have the same class and fields. `thrown.ts` stores errors for people, as text.
+// have the same class and fields. `errors/thrown.ts` stores errors for people, as text.
 
 import { JobSpecError } from "@mesh/jobs";
-import { isPrivateField, OMITTED, withoutCredentials } from "./credentials.ts";
-import { ChildFailedError, PermanentError, StepTimeoutError, StoreError } from "./errors.ts";
-import { type ErrorClass, holdInstanceTests, onInstanceTest } from "./instance-tests.ts";
-import { fieldOf, headlineOf } from "./thrown.ts";
-
-/** JSON. An array is a value with its type; a field is its key, value and enumerability. */
-export type Encoded =
-  | null
-  | boolean
-  | number
-  | string
-  | readonly ["undefined"]
-  | readonly ["number" | "bigint" | "date" | "buffer", string]
-  | readonly ["array" | "set" | "map", readonly Encoded[]]
-  | readonly ["map", readonly Encoded[], "Headers"]
-  | readonly ["instance", string, readonly Field[], LostClass?];
-
-/**
- * A class that was not listed, its methods, its base classes that were not listed either, and
- * whether it is no `class … extends Error`, so that `onInstanceTest` cannot see a test for it.
- */
-type LostClass = readonly [
-  name: string,
-  methods: readonly string[],
-  bases?: readonly string[],
-  isUnseen?: boolean,
-];
-
-type Field = readonly [key: string | readonly [symbol: string], Encoded, isEnumerable: boolean];
+import {
+  isCredential,
+  isCredentialValue,
+  isPrivateField,
+  isRequest,
+  looksGenerated,
+  OMITTED,
+  withoutCredentials,
+} from "../../errors/credentials.ts";
+import {
+  ChildFailedError,
+  PermanentError,
+  StepTimeoutError,
+  StoreError,
+} from "../../errors/errors.ts";
+import { type ErrorClass, holdInstanceTests, onInstanceTest } from "../../errors/instance-tests.ts";
+import { fieldOf, headlineOf } from "../../errors/thrown.ts";
+import type { Encoded, Field, LostClass } from "../../model/stored-failures.ts";
+import { encodeOrRefuse, parseStoredValue } from "../../model/values.ts";
 
 const MAX_BYTES = 256 * 1024;
-const MAX_DEPTH = 8;
-/** The levels of a private field that keep their shape, so that `config.headers.x` can be read. */
-const PRIVATE_DEPTH = 2;
-/** An error can lead to a socket, and from there to much of the process. */
-const MAX_VALUES = 5_000;
+/** The levels of a request that keep their shape, so that `config.headers.x` can be read. */
+const REQUEST_DEPTH = 2;
+
+/** The most characters of a string, items of a collection, and levels of objects. */
+type Limits = readonly [length: number, items: number, depth: number];
+/** The first limits under which a copy fits are used, so only its largest fields are cut. */
+const LIMITS: readonly Limits[] = [
+  [MAX_BYTES, MAX_BYTES, 8],
+  [65_536, 1_024, 8],
+  [16_384, 256, 8],
+  [4_096, 64, 8],
+  // An error can lead to a socket, and from there to much of the process.
+  [1_024, 64, 4],
+  [256, 32, 2],
+  [256, 32, 0],
+];
 
 const BUILT_IN: readonly ErrorClass[] = [
   Object,
@@ -76,13 +77,15 @@ export interface Flaw {
   readonly isCertain?: boolean;
 }
 
-/** A copy without credentials, or only the message of a huge or unreadable error. Never throws. */
+/** A copy without credentials, or only the message of an unreadable error. Never throws. */
 export function copyError(thrown: unknown, classes: ErrorClasses): Encoded {
-  try {
-    const copy = encodeError(thrown, classes);
-    if (JSON.stringify(copy).length <= MAX_BYTES) return copy;
-  } catch {
-    // A handler can throw any value, such as a revoked proxy.
+  for (const limits of LIMITS) {
+    try {
+      const copy = encodeError(thrown, classes, limits);
+      if (JSON.stringify(copy).length <= MAX_BYTES) return copy;
+    } catch {
+      // The copy is too large, or the handler has thrown a value such as a revoked proxy.
+    }
   }
   return ["instance", "", [["message", headlineOf(thrown).message.slice(0, 1_000), false]]];
 }
@@ -119,54 +122,112 @@ function unknownClassOf(thrown: unknown, classes: ErrorClasses): string | undefi
     : type.name || "without a name";
 }
 
-/** An instance of an unknown class gets its nearest known class. Cycles are cut. */
-function encodeError(thrown: unknown, classes: ErrorClasses): Encoded {
-  let count = 0;
-  /** `hidden` counts the levels from a private field down to the value, and is 0 outside one. */
-  const encode = (
-    value: unknown,
-    key: string,
-    path: readonly unknown[],
-    hidden: number,
-  ): Encoded => {
+/** Where a value is in an error. */
+interface Place {
+  /** The fields that lead to it. An item has the name of its list. */
+  readonly names: readonly string[];
+  readonly owners: readonly unknown[];
+  /** The levels from a request or a private field down to the value, and 0 outside one. */
+  readonly level: number;
+  readonly isPrivate: boolean;
+}
+
+/**
+ * An instance of an unknown class gets its nearest known class. Cycles are cut. Throws as soon as
+ * the copy is sure to be too large.
+ */
+function encodeError(thrown: unknown, classes: ErrorClasses, limits: Limits): Encoded {
+  const [maxLength, maxItems, maxDepth] = limits;
+  let size = 0;
+  const grow = (length: number): void => {
+    size += length;
+    if (size > MAX_BYTES) throw new RangeError("the copy is too large");
+  };
+  /** More than is kept is masked, because a URL that is cut before its `@` has no password. */
+  const encodeText = (text: string, place: Place): string => {
+    grow(Math.min(text.length, maxLength));
+    const masked = withoutCredentials(text.slice(0, 2 * maxLength));
+    if (isHiddenText(masked, place)) return OMITTED;
+    return text.length > maxLength ? masked.slice(0, maxLength) + OMITTED : masked;
+  };
+  const encode = (value: unknown, place: Place): Encoded => {
+    const { owners, level } = place;
+    grow(2);
     if (value === null || typeof value === "boolean") return value;
-    if (typeof value === "string" && hidden > 0) return key === "method" ? value : OMITTED;
-    if (typeof value === "string") return withoutCredentials(withoutOptions(value, key));
+    if (typeof value === "string") return encodeText(value, place);
     if (typeof value === "number") return Number.isFinite(value) ? value : ["number", `${value}`];
     if (typeof value === "bigint") return ["bigint", `${value}`];
-    const isCut = path.includes(value) || path.length > MAX_DEPTH || ++count > MAX_VALUES;
-    if (typeof value !== "object" || isCut) return ["undefined"];
-    if (hidden > PRIVATE_DEPTH || (hidden > 0 && ArrayBuffer.isView(value))) return OMITTED;
-    const inner = (item: unknown, name = "item"): Encoded =>
-      encode(item, name, [...path, value], hidden > 0 || isPrivate(name, item) ? hidden + 1 : 0);
+    grow(10);
+    if (typeof value !== "object" || owners.includes(value) || owners.length > maxDepth)
+      return ["undefined"];
+    if (value instanceof Date) return ["date", `${value.getTime()}`];
+    const tag = fieldOf(value, Symbol.toStringTag);
+    if (typeof tag === "string" && tag.startsWith("Temporal.")) {
+      const json = encodeOrRefuse(value, { maxBytes: MAX_BYTES });
+      if (typeof json === "string") return ["temporal", json];
+    }
+    if (level > REQUEST_DEPTH || (level > 0 && ArrayBuffer.isView(value))) return OMITTED;
+    if (Buffer.isBuffer(value)) {
+      // The output of a command, or the body of a response. Latin-1 keeps every other byte.
+      const text = encodeText(value.toString("latin1", 0, 2 * maxLength), place);
+      return ["buffer", Buffer.from(text, "latin1").toString("base64")];
+    }
+    const inner = (item: unknown, name?: string): Encoded =>
+      encode(item, placeIn(place, value, item, name));
+    const first = <T>(items: Iterable<T>): T[] => Iterator.from(items).take(maxItems).toArray();
+    const list = (type: "array" | "set", items: Iterable<unknown>, count: number): Encoded => {
+      const kept = first(items).map((item) => inner(item));
+      return count > maxItems ? [type, kept, "cut"] : [type, kept];
+    };
     const entries = (): Encoded[] =>
-      Array.from(value as Map<unknown, unknown>, ([name, item]) => [
+      first(value as Map<unknown, unknown>).map(([name, item]) => [
         "array",
         typeof name === "string" ? [name, inner(item, name)] : [inner(name), inner(item)],
       ]);
-    if (value instanceof Date) return ["date", `${value.getTime()}`];
-    if (Buffer.isBuffer(value)) return ["buffer", maskedBytes(value).toString("base64")];
-    if (Array.isArray(value)) return ["array", value.map((item) => inner(item))];
-    if (value instanceof Set) return ["set", [...value].map((item) => inner(item))];
+    if (Array.isArray(value)) return list("array", value, value.length);
+    if (value instanceof Set) return list("set", value, value.size);
     if (value instanceof Map) return ["map", entries()];
-    if (fieldOf(value, Symbol.toStringTag) === "Headers") return ["map", entries(), "Headers"];
+    if (tag === "Headers") return ["map", entries(), "Headers"];
     const name = listedNameOf(value, classes) ?? nearestKnown(classOf(value), classes);
-    const lost = hidden === 0 ? lostClassOf(value, classes) : undefined;
-    const fields = fieldsOf(value, name, lost?.getters).map(
+    const lost = level === 0 ? lostClassOf(value, classes) : undefined;
+    const fields = first(fieldsOf(value, name, lost?.getters)).map(
       ([own, field, isEnumerable]): Field => [own, inner(field, `${own}`), isEnumerable],
     );
     return lost ? ["instance", name, fields, lost.type] : ["instance", name, fields];
   };
-  return encode(thrown, "", [], 0);
+  return encode(thrown, { names: [], owners: [], level: 0, isPrivate: false });
 }
 
-/** Any option of a command can be a secret. */
-const withoutOptions = (text: string, field: string): string =>
-  /cmd|command|shortMessage/i.test(field) ? text.replace(/ --?[a-z].*/is, ` ${OMITTED}`) : text;
+/** The place of a field of `owner`, or of an item, which has no name. */
+function placeIn(outer: Place, owner: object, value: unknown, field = ""): Place {
+  const name = field.replace(/^_+/, "");
+  const isInstance =
+    typeof value === "object" &&
+    value !== null &&
+    !Array.isArray(value) &&
+    classOf(value).name !== "Object";
+  const isPrivate =
+    outer.isPrivate ||
+    isPrivateField(name, value, outer.names.at(-1) ?? "") ||
+    // An instance in a field such as `_socket` is the internal state of a library.
+    (name !== field && (isInstance || outer.level > 0)) ||
+    (outer.level > 0 && (BODY.test(name) || isCredential(name, value)));
+  return {
+    names: field === "" ? outer.names : [...outer.names, name],
+    owners: [...outer.owners, owner],
+    level: outer.level > 0 || isPrivate || isRequest(name, value) ? outer.level + 1 : 0,
+    isPrivate,
+  };
+}
 
-/** The output of a command, or the body of a response. Latin-1 keeps every other byte. */
-const maskedBytes = (bytes: Buffer): Buffer =>
-  Buffer.from(withoutCredentials(bytes.toString("latin1")), "latin1");
+/** The fields in which clients keep the body of a request. */
+const BODY = /^(data|body|json|form|variables)$/;
+
+/** In a request, any generated word can be a credential, such as the path of a webhook. */
+function isHiddenText(text: string, { names, level, isPrivate }: Place): boolean {
+  if (isPrivate) return names.at(-1) !== "method";
+  return level > 0 ? looksGenerated(text) : isCredentialValue(names, text);
+}
 
 /** What the copy of an instance loses with its class. An error's getters are copied as fields. */
 function lostClassOf(value: object, classes: ErrorClasses) {
@@ -189,15 +250,6 @@ function lostClassOf(value: object, classes: ErrorClasses) {
   return { type, getters: value instanceof Error ? getters : [] };
 }
 
-/** Handlers choose their path by a response's headers, and by fields such as `_tag` and `_data`. */
-function isPrivate(field: string, value: unknown): boolean {
-  const isMap = typeof value === "object" && value !== null && !Array.isArray(value);
-  // An instance in such a field is the internal state of a library, such as a socket.
-  if (isMap && field.startsWith("_") && classOf(value).name !== "Object") return true;
-  if (isMap && /^(response)?headers$/i.test(field)) return false;
-  return isPrivateField(field.replace(/^_+/, ""), value);
-}
-
 interface Decoding {
   readonly classes: ErrorClasses;
   /** Called when the handler meets a `Flaw`. */
@@ -212,7 +264,9 @@ export function decodeError(encoded: Encoded, decoding: Decoding): unknown {
   const { onFlaw } = decoding;
   const decode = (item: Encoded): unknown => decodeError(item, decoding);
   const reportOmitted = (field: string): void =>
-    onFlaw({ text: `its stored error omits ${field}, which may be a credential: do not read it` });
+    onFlaw({
+      text: `its stored error omits ${field}, which is large or may be a secret: do not read it`,
+    });
   switch (encoded[0]) {
     case "undefined":
       return undefined;
@@ -222,6 +276,8 @@ export function decodeError(encoded: Encoded, decoding: Decoding): unknown {
       return BigInt(encoded[1]);
     case "date":
       return new Date(Number(encoded[1]));
+    case "temporal":
+      return parseStoredValue(encoded[1]);
     case "buffer":
       return Buffer.from(encoded[1], "base64");
     case "array":
@@ -262,7 +318,8 @@ export function decodeError(encoded: Encoded, decoding: Decoding): unknown {
       }
       for (const [key, field, enumerable] of encoded[2]) {
         const value = decode(field);
-        const onRead = hasOmission(value) ? () => reportOmitted(`${key}`) : undefined;
+        const onRead =
+          hasOmission(value) || isCut(field) ? () => reportOmitted(`${key}`) : undefined;
         define(typeof key === "string" ? key : Symbol.for(key[0]), value, enumerable, onRead);
       }
       return instance;
@@ -275,6 +332,8 @@ const hasOmission = (value: unknown): boolean =>
   Array.isArray(value)
     ? value.some(hasOmission)
     : typeof value === "string" && value.includes(OMITTED);
+
+const isCut = (field: Encoded): boolean => Array.isArray(field) && field[2] === "cut";
 
 /** An instance of the stored class, or of a stand-in with its name that sees `instanceof`. */
 function emptyInstance(
