@@ -76,13 +76,13 @@ it("a getter of private fields in a step's result cannot be read", async () => {
 it("a function in a step's result cannot be called, and one in an instance is a method", async () => {
   class Rows {
     rowCount = 1;
-    parsers = { int: Number };
+    parsers = { int: Number, all: [Number] };
   }
   const { run } = schedulerOf(async ({ step, input }) => {
     const { rows, undo } = await step("a", () => ({ rows: new Rows(), undo() {} }));
-    return input ? Object(undo)() : rows;
+    return input ? Object(undo)() : [rows, structuredClone(rows).rowCount];
   });
-  expect((await run()).result).toEqual({ rowCount: 1, parsers: {} });
+  expect((await run()).result).toMatchObject([{ rowCount: 1, parsers: {} }, 1]);
   expect((await run(true)).message).toContain("the function at undo");
 });
 

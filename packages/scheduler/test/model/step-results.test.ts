@@ -166,9 +166,10 @@ describe.each(["step", "input"])("as a %s's value", (way) => {
     expect(stored).not.toContain("plum");
   });
 
-  it("what toJSON omits throws, unless it is the id, empty or not set", async () => {
+  it("what toJSON omits throws, unless it is the id, a password, empty or not set", async () => {
     class User {
       _doc = { _id: "u1", salary: 9 };
+      password = "plum-kettle";
       toJSON = () => ({ _id: this._doc._id });
       get id() {
         return this._doc._id;
@@ -183,8 +184,15 @@ describe.each(["step", "input"])("as a %s's value", (way) => {
         return undefined;
       }
     }
-    const read = (copy: User) => [copy.id, copy.address, copy.deletedAt, copy._doc, { ...copy }];
-    const wanted = ["u1", {}, undefined, undefined, { _id: "u1" }];
+    const read = (copy: User) => [
+      copy.id,
+      copy.address,
+      copy.deletedAt,
+      copy._doc,
+      copy.password,
+      { ...copy },
+    ];
+    const wanted = ["u1", {}, undefined, undefined, undefined, { _id: "u1" }];
     expect((await readCopy(new User(), read)).seen).toEqual(wanted);
     expect((await readCopy(new User(), (copy) => copy.salary)).seen).toContain("field at salary");
   });

@@ -35,7 +35,7 @@ function restore(root: object, [path, type, kept]: Mark, step: LostIn | undefine
   const set = (value: unknown): void =>
     void Object.defineProperty(parent, key, { value, writable: true, enumerable: true });
   if (kept !== undefined) hide({ value: kept, writable: true });
-  else if (type === "method") hide({ value: asMethod(fail), writable: true });
+  else if (type === "method") hide({ value: asMethod(fail), writable: true, enumerable: false });
   else if (UNLISTED.includes(type) || (step && UNREADABLE.includes(type))) hide({ get: fail, set });
   else if (type === "undefined") setOwn(parent as Record<string, unknown>, key, undefined);
   // Redaction may have replaced the part, or an object above it.

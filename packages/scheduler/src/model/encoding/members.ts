@@ -2,6 +2,7 @@
 // from the original, and must not get `undefined` for that from the copy.
 
 import { isPlainMap } from "@mesh/input";
+import { isCredential } from "../../errors/credentials.ts";
 
 /** A member that the copy lacks. Reading it throws, unless its value is `kept`. */
 export interface Member {
@@ -43,9 +44,10 @@ const INTERNAL_NAME = /^(\$|_(?!id$))/;
  */
 export function omittedFrom(json: object, object: object): readonly Member[] {
   const names = new Set([...Object.keys(object), ...getterNamesOf(object)]);
-  const omitted = [...names].filter(
-    (name) => !INTERNAL_NAME.test(name) && !Object.hasOwn(json, name),
-  );
+  // A password is omitted on purpose, and a schema or a rest pattern may still ask for it.
+  const isMissed = (name: string): boolean =>
+    !Object.hasOwn(json, name) && !INTERNAL_NAME.test(name) && !isCredential(name, "any");
+  const omitted = [...names].filter(isMissed);
   return omitted.flatMap((name) => readMember(object, name, name === "id" ? keptId : keptIfEmpty));
 }
 
