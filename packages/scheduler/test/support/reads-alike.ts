@@ -1,5 +1,7 @@
 // Compares the copy that a handler gets from a step with what the step returned.
 
+import { inspect } from "node:util";
+
 /** Each path of the original that the copy neither reads alike nor refuses with that path. */
 export function misreadsOf(original: unknown, copy: unknown): string[] {
   const misreads: string[] = [];
@@ -18,7 +20,7 @@ export function misreadsOf(original: unknown, copy: unknown): string[] {
           compare(Reflect.get(one as object, name), () => Object(other)[name], [...path, name]);
         return;
       }
-      if (!Object.is(one, other)) misreads.push(`${path.join(".")}: ${String(other)}`);
+      if (!Object.is(one, other)) misreads.push(`${path.join(".")}: ${inspect(other)}`);
     } catch (error) {
       const { message } = error as Error;
       const at = /was not stored whole: JSON cannot hold the [\w ]+?(?: at (.*?))?: /.exec(message);
