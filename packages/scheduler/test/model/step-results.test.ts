@@ -197,6 +197,14 @@ describe.each(["step", "input"])("as a %s's value", (way) => {
     expect((await readCopy(new User(), (copy) => copy.salary)).seen).toContain("field at salary");
   });
 
+  it("a toJSON that lists itself is not called again", async () => {
+    class Order {
+      id = 1;
+      toJSON = () => ({ ...this });
+    }
+    expect((await readCopy(new Order(), JSON.stringify)).seen).toBe('{"id":1}');
+  });
+
   it("a handler can assign to a member that the copy lacks", async () => {
     const value = Object.defineProperty({}, "id", { value: "a" });
     const { seen } = await readCopy(value, (copy) => Object.assign(copy, { id: "b" }));

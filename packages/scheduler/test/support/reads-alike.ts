@@ -40,7 +40,9 @@ function membersOf(value: object): string[] {
     const members = Object.entries(Object.getOwnPropertyDescriptors(outer));
     names.push(...members.flatMap(([name, { get }]) => (get ? name : [])));
   }
+  const isField = (name: string) =>
+    Array.isArray(value) ? /^\d+$/.test(name) : Object.keys(value).includes(name);
   const isMethod = (name: string) =>
-    !Object.keys(value).includes(name) && typeof Reflect.get(value, name) === "function";
+    !isField(name) && typeof Reflect.get(value, name) === "function";
   return names.filter((name) => name !== "stack" && !isMethod(name));
 }

@@ -223,10 +223,12 @@ function copyTemporal(value: object, type: string, walk: Walk): Copy {
 
 /** A function inside an instance counts as one of its methods, as in the result of a pg query. */
 function copyFunction(value: object, walk: Walk): Copy {
+  // JSON and `await` would call the stand-in of such a method.
+  const isProtocol = ["toJSON", "then"].includes(`${walk.path.at(-1)}`);
   const isInstance = (outer: object): boolean =>
     !Array.isArray(outer) && (typeOfLost(outer) !== undefined || !isPlainMap(outer));
   if (typeOfLost(value) === "method" || walk.ancestors.some(isInstance))
-    return { json: undefined, type: "method" };
+    return isProtocol ? NOTHING : { json: undefined, type: "method" };
   if (!walk.allowsLosses) refuseType(walk, "function");
   return { json: {}, type: "function" };
 }
