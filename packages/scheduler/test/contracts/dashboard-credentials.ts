@@ -260,7 +260,8 @@ export function dashboardCredentialsContract(name: string, make: MakeStore): voi
         const service = connect({ redact: ["iban"] });
         if (call === "counts") await service.counts();
         await service[call]();
-        await eventually(() => store.settings.list()).toMatchObject([{ value: "iban" }]);
+        const hidden = expect.objectContaining({ name: "redact", value: "iban" });
+        await eventually(() => store.settings.list()).toContainEqual(hidden);
       },
     );
 
