@@ -74,16 +74,14 @@ const PREFIX =
 /** Most strings in data are single words, which need no search. */
 const MAY_MATCH = /* @__PURE__ */ new RegExp(`[\\s:=/%]|${PREFIX}`);
 /** The start of a generated value. */
-const RANDOM = r`(?:(?=[a-z\d]{8})(?:\d{1,80}[a-z]|[a-z]{1,80}\d)|[a-z\d+/]{24})`;
+const RANDOM = r`(?:(?=[^\W_]{8})(?:\d{1,80}[a-zA-Z]|[a-zA-Z]{1,80}\d)|[a-zA-Z\d+/]{24})`;
 const SETTING =
   "passw(?:or)?d|passphrase|_pwd?|pwd(?!=/|$)|secret(?:_key_base)?|token|jwt|otp|credentials?|" +
-  `(?:account|${KEY_KIND})[._-]?key`;
-/** How the name of a secret setting ends. In text, `CACHE_KEY=user-17` and `pass=12` are none. */
+  `(?:account|licen[cs]e|deploy|${KEY_KIND})[._-]?key`;
+/** How the name of a secret setting ends. In text, `order_key=17` and `pass=12` are none. */
 const NAME_END = {
   script: `(?:${SETTING}|(?<!by|com)pass|_key)`,
-  text:
-    r`(?:${SETTING}|(?!\bpass=\d{1,3},?(?!\S))${PASS}|` +
-    r`(?<!cache|s3|object|foreign|primary|public)_key(?=\W{1,4}${RANDOM}))`,
+  text: r`(?:${SETTING}|(?!\bpass=\d{1,3},?(?!\S))${PASS})`,
 };
 const DOUBLE_QUOTED = r`"[^"\\\n]*(?:\\.[^"\\\n]*){0,9999}`;
 /** In text, a bare word ends at the quote of an enclosing string, a closing tag or a next field. */
@@ -104,6 +102,7 @@ const NO_SECRET = {
 };
 /** After a colon, a plain word continues a sentence, as in "invalid token: expired". */
 const NO_PROSE =
+  r`(?:(?<![a-z;] (?:token|secret): )|(?=\\?["']?(?=[\w.~+/=-]{8})[\w.~+/=-]{0,80}\d))` +
   r`(?=\\?["']|${RANDOM}|(?![[{(<]|\d{1,5}\b)(?:(?<=\s)[\w.~/-]{0,80}[\d!@#$%^*+=]|` +
   r`(?<=(?:passw(?:or)?d|api.?key|\bx-[\w-]{1,40}): ?)[a-z]{0,80}[\d_!@+/-]))`;
 /** Code and SQL have a name, a call or a parameter on the right of `=`. */
@@ -173,6 +172,7 @@ function rowsOf(syntax: Syntax): readonly Row[] {
   const guesses: readonly Row[] = [
     ["", `(?: = ?|= )${named(" ?= ?")}${NO_CODE}`],
     ["", r`:${named(r`\\?["']?:`, "(?:cookie|authorization)")} ?(?=\\?["'])`],
+    ["", r`=${named("=", VARIABLE_KEY)}(?=\W{0,2}${RANDOM})`, WORD.text, ""],
     ["cookie", r`\bCookie: `, r`[\w.-]{1,200}=[^\n"']*`],
     // A token in place of a URL's user.
     ["token", r`//(?=[a-z_-]{0,80}\d)`, r`[\w.~%-]{20,}(?=(?::[^\s/@]{0,200})?@)`],
@@ -186,5 +186,6 @@ function rowsOf(syntax: Syntax): readonly Row[] {
   return isText ? [...rows, ...guesses] : rows;
 }
 
+const VARIABLE_KEY = "(?<!CACHE|S3|OBJECT|PUBLIC|IDEMPOTENCY)_KEY";
 const QUERY_VALUE = r`[^\s&"#?;]+`;
 const PG_KEY = r`.+?(?=\) (?:already|is|conflicts) |\)?\.?(?!.))`;

@@ -44,6 +44,8 @@ export const SECRETS = lines`
   BILLING_KEY=§ charge
   mount -o bypass=1,smtpPass=§
   login otp=§
+  activate license_key=§
+  echo invalid token: §
   charge sk_live_§
   post xoxb-17-§
   deploy --api-key=§
@@ -128,6 +130,8 @@ export const PROSE = lines`
   Unexpected token: "shop_17"
   Unexpected token: shop_2027
   checks did not pass: build-2027
+  expected a name, got token: '}' after token: "foo"; secret: v2 not found
+  conflict on order_key=ord20270301 and dedupe_key: 550e8400-e29b-41d4-a716-446655440000
   token=undefined
   use_token=true
   pass=12, fail=3
