@@ -89,6 +89,7 @@ const layers = {
     "stores",
     "validation",
     "model",
+    "model/encoding",
     "errors",
     // Stored data depends on what these do, so they import nothing that can change.
     "stores/postgres/upgrades stores/sqlite/upgrades",

@@ -62,13 +62,13 @@ export function knownValueFinder(
   };
 }
 
-/** The text with `mask` in place of each range. The ranges are in order and do not overlap. */
+/** The text with `mask` in place of each range. The ranges are ordered by their start. */
 export function maskRanges(text: string, ranges: readonly ValueRange[], mask: string): string {
   let shown = "";
   let from = 0;
   for (const { start, end } of ranges) {
-    shown += text.slice(from, start) + mask;
-    from = end;
+    if (start >= from) shown += text.slice(from, start) + mask;
+    from = Math.max(from, end);
   }
   return shown + text.slice(from);
 }

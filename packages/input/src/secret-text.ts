@@ -1,6 +1,7 @@
 // Finds credentials in text, for stored errors, the dashboard, alerts and the importers. The time
 // is linear, because each repetition is bounded, cannot fail, or stops at its row's next label.
 
+import { maskRanges } from "./known-values.ts";
 import { isSecretParameter, KEY_KIND, PASS, PLAIN } from "./secret-names.ts";
 
 /**
@@ -40,14 +41,8 @@ export function findSecrets(text: string, syntax: Syntax): readonly Secret[] {
 }
 
 /** The text with `mask` in place of each secret. */
-export function hideSecrets(text: string, syntax: Syntax, mask = "***"): string {
-  let [shown, from] = ["", 0];
-  for (const { start, end } of findSecrets(text, syntax)) {
-    if (start >= from) shown += text.slice(from, start) + mask;
-    from = Math.max(from, end);
-  }
-  return shown + text.slice(from);
-}
+export const hideSecrets = (text: string, syntax: Syntax, mask = "***"): string =>
+  maskRanges(text, findSecrets(text, syntax), mask);
 
 /** Whether a value only turns something on or off, as in `USE_TOKEN=1`. */
 export const isSwitch = (value: string): boolean => new RegExp(`^${SWITCH}$`, "i").test(value);

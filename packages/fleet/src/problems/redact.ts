@@ -26,7 +26,16 @@ export function redact(raw: string, values: readonly string[]): string {
   // Colour codes within a value, as from grep, would hide it here but not from a reader.
   const text = stripVTControlCharacters(raw);
   const ranges = knownValueFinder(values, LENGTHS)(text, { isCutAtStart: true });
-  return hideSecrets(maskRanges(text, ranges, MASK), "text", MASK);
+  const masked = hideSecrets(maskRanges(text, ranges, MASK), "text", MASK);
+  // An alert leaves the fleet, and output can be a script's trace. So both syntaxes apply.
+  const isKept = (value: string, start: number): boolean =>
+    value.includes(MASK) ||
+    // A plain word after a colon continues a sentence, as in "invalid token: expired".
+    (/:\s+$/.test(masked.slice(Math.max(start - 40, 0), start)) && /^\p{L}+[.,:]?$/u.test(value));
+  const inScript = findSecrets(masked, "script").filter(
+    ({ start, end }) => !isKept(masked.slice(start, end), start),
+  );
+  return maskRanges(masked, inScript, MASK);
 }
 
 interface Values {

@@ -34,3 +34,8 @@ it.each([
 it("finds a password in the command", () => {
   expect(passwordsOf({ command: ["mysqldump", "-u", "shop", "-p'a b'"] })).toEqual(["a b"]);
 });
+
+it.each(["BILLING_KEY=hunter2", "bad token: correct-horse", "password:\n  hunter2", "pwd:hunter2"])(
+  "an alert hides the doubtful value of %j",
+  (text) => expect(redact(text, [])).not.toMatch(/hunter|horse/),
+);

@@ -1,6 +1,5 @@
 import type { FlowLimits } from "@mesh/concurrency";
 import type { JobPolicy, JobReason } from "@mesh/jobs";
-import type { When } from "./enqueued-job.ts";
 import type { JobRecord } from "./records.ts";
 import type { WorkSpec } from "./spec.ts";
 import type { Stored } from "./values.ts";
@@ -84,7 +83,7 @@ export interface StepOptions {
   /** Snoozes the Job until this long after the step was first reached. */
   readonly delaySeconds?: number | undefined;
   /** Instead of `delaySeconds`: snoozes the Job until this instant, given as for `enqueue`. */
-  readonly startAt?: When | undefined;
+  readonly startAt?: Date | { readonly epochMilliseconds: number } | number | string | undefined;
   /** Fails a try that takes longer with a `StepTimeoutError`, and ignores its late result. */
   readonly timeoutSeconds?: number | undefined;
   /** How often the step is tried again before it throws, as for a Job. The Job's are not used. */
