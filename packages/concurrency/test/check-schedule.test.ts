@@ -79,7 +79,7 @@ describe("clock changes within a year (C8, C9)", () => {
 
   it.each([
     [{ ...literal, schedule: "30 2 25-31 3 0" }, true],
-    [{ ...belgrade, schedule: "*/30 2 25-31 3 0" }, true],
+    [{ ...belgrade, schedule: "*/30 2 25-31 3 0" }, false],
     [{ ...belgrade, schedule: "30 2 25-31 3 0" }, false],
     [{ ...belgrade, startAt: "2070-01-01T00:00Z" }, false],
   ])("%j can never run, because each of its times is skipped: %s", (spec, isSkipped) => {

@@ -1,9 +1,11 @@
 import { describe, expect, it } from "vitest";
+import { convertCrontab } from "../src/crontab.ts";
 import {
   matchesCron,
   nextOccurrence,
   occurrencesBetween,
   parseCron,
+  parseSchedule,
   previousOccurrence,
   type Zoned,
 } from "../src/index.ts";
@@ -111,14 +113,38 @@ describe("C9 daylight saving, Once", () => {
     expect(matchesCron(parseCron("30 2 * * *"), utc("2026-03-29T01:00"), once)).toBe(true);
   });
 
-  it("a star in minute or hour alone makes it Literal", () => {
+  it("a star in the hours, or in the minutes of all hours, makes it Literal", () => {
     const once = { ...BELGRADE, dst: "Once" } as const;
-    for (const text of ["*/30 2 * * *", "0,*/30 2 * * *", "0,30 * * * *", "0,30 2,*/2 * * *"]) {
+    for (const text of ["*/30 0-23 * * *", "0,30 * * * *", "0,30 2,*/2 * * *"]) {
       const cron = parseCron(text);
       expect(matchesCron(cron, utc("2026-10-25T00:30"), once)).toBe(true);
       expect(matchesCron(cron, utc("2026-10-25T01:30"), once)).toBe(true);
     }
-    expect(matchesCron(parseCron("0,30 2 * * *"), utc("2026-10-25T01:30"), once)).toBe(false);
+    for (const text of ["0,30 2 * * *", "*/30 2 * * *", "0,*/30 2 * * *", "0,30 0-23 * * *"])
+      expect(matchesCron(parseCron(text), utc("2026-10-25T01:30"), once)).toBe(false);
+  });
+
+  it.each([
+    [undefined, [1, 2]],
+    ["cron-parser", [1, 2]],
+    ["cloudflare", [1, 2]],
+    ["vixie", [0, 4]],
+    ["kubernetes", [0, 4]],
+    ["spring", [0, 4]],
+  ] as const)("*/30 2 in the dialect %s runs %j times in spring and autumn", (dialect, wanted) => {
+    const cron = parseSchedule(`${dialect === "spring" ? "0 " : ""}*/30 2 * * *`, { dialect });
+    for (const copy of [cron, JSON.parse(JSON.stringify(cron))]) {
+      const countOn = (date: string) => {
+        const window = { after: +utc(`${date}T00:00`) - 1, through: utc(`${date}T12:00`) };
+        return occurrencesBetween(copy, window, BELGRADE).length;
+      };
+      expect(["2026-03-29", "2026-10-25"].map(countOn)).toEqual(wanted);
+    }
+  });
+
+  it("a crontab's line with a star in the minutes of fixed hours keeps cron's rule", () => {
+    const lines = convertCrontab("*/30 2 * * * a\n0,30 2 * * * b", { dialect: "vixie" });
+    expect(lines.map(({ dst }) => dst)).toEqual(["Literal", "Once"]);
   });
 
   it("a day that a zone skipped is caught up once, at its end", () => {

@@ -229,8 +229,27 @@ describe("C9 Once", () => {
     );
   }, 60_000);
 
-  it("with a star in minute or hour it is Literal", async () => {
-    const starred = cronCase().filter(({ text }) => /^\S*\*|^\S+ \S*\*/.test(text));
+  it("the same minutes of the same fixed hours occur alike, however they are written", async () => {
+    const minutes = fc.oneof(
+      fc.integer({ min: 1, max: 59 }).map((step) => `*/${step}`),
+      cronCase().map(({ text }) => text.split(" ")[0]),
+    );
+    const hours = fc.subarray([...Array(24).keys()], { minLength: 1, maxLength: 23 });
+    await fc.assert(
+      fc.property(minutes, hours, zonedInstant, (minute, hour, { timeZone, instant }) => {
+        const written = parseCron(`${minute} ${hour} * * *`);
+        const listed = parseCron(`${written.minute} ${hour} * * *`);
+        const window = { after: instant - 1440 * MINUTE, through: instant + 1440 * MINUTE };
+        const [one, other] = [written, listed].map((cron) =>
+          occurrencesBetween(cron, window, { timeZone }),
+        );
+        expect(one).toEqual(other);
+      }),
+    );
+  });
+
+  it("with a star in the hours it is Literal", async () => {
+    const starred = cronCase().filter(({ text }) => /^\S+ \S*\*/.test(text));
     await fc.assert(
       fc.property(starred, zonedInstant, ({ text }, { timeZone, instant }) => {
         const cron = parseCron(text);

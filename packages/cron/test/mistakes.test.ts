@@ -51,23 +51,28 @@ describe("copies and mistakes", () => {
         "through is not a valid instant",
       );
     }
-    for (const value of ["2026-10-13", undefined, null, {}, 5n, "0"]) {
+    for (const value of [
+      "2026-10-13",
+      undefined,
+      null,
+      {},
+      5n,
+      "0",
+      new Temporal.PlainDate(2027, 1, 1),
+    ]) {
       expect(() => nextOccurrence(cron, value as never)).toThrow(
-        new TypeError("after must be a Date or a number of milliseconds"),
+        new TypeError("after must be a Date, milliseconds, an Instant or a ZonedDateTime"),
       );
     }
   });
 
-  it("options out of their range are RangeErrors, mixed kinds a TypeError", () => {
+  it("options out of their range are RangeErrors", () => {
     const cron = parseCron("0 9 * * *");
     for (const horizonMinutes of [-1, 1.5, NaN, -Infinity]) {
       expect(() => nextOccurrence(cron, 0, { horizonMinutes })).toThrow(RangeError);
       expect(() => previousOccurrence(cron, 0, { horizonMinutes })).toThrow(RangeError);
     }
     expect(() => nextOccurrence(cron, 0, { dst: "once" as never })).toThrow(RangeError);
-    const mixed = { after: 0, through: new Date(0) } as never;
-    expect(() => occurrencesBetween(cron, mixed)).toThrow(TypeError);
-    expect(() => occurrences(cron, mixed)).toThrow(TypeError);
     expect(
       nextOccurrence(cron, 0, {
         timeZone: undefined,

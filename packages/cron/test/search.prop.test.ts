@@ -105,7 +105,7 @@ describe("the bound of a search (C5, C10)", () => {
 describe("the bound of a list (C6, C10)", () => {
   const cron = parseCron("* * * * *");
 
-  it("is a positive limit; any other limit is 100 for a list and none for an iterator", async () => {
+  it("is a positive limit; any other limit is 100 for a list and 0 for an iterator", async () => {
     const limits = fc.oneof(fc.constantFrom(undefined, -1, 0, 1, Infinity), fc.nat(130));
     await fc.assert(
       fc.property(limits, fc.integer({ min: 95, max: 130 }), (limit, minutes) => {
@@ -115,7 +115,10 @@ describe("the bound of a list (C6, C10)", () => {
         const count = limit !== undefined && limit > 0 ? limit : undefined;
         const listed = limit === undefined ? all : all.slice(0, count ?? 100);
         deepStrictEqual(occurrencesBetween(cron, window, options), listed);
-        deepStrictEqual([...occurrences(cron, window, options)], all.slice(0, count));
+        deepStrictEqual(
+          [...occurrences(cron, window, options)],
+          all.slice(0, limit && Math.max(limit, 0)),
+        );
       }),
     );
   });
@@ -136,7 +139,6 @@ describe("the bound of a list (C6, C10)", () => {
           }
           throws(() => call(window, { limit }), /limit must be a number/);
           throws(() => call(window, { dst: "once" }), RangeError);
-          throws(() => call({ after, through: new Date(after) }), /both be Dates/);
           for (const noWindow of [after, null, {}]) throws(() => call(noWindow), /window must be/);
         }
       }),

@@ -156,7 +156,9 @@ describe("to Kubernetes and back", () => {
         const volumes = Object.fromEntries(volumeClaims.map(({ claim }) => [claim, "empty"]));
         const back = importKubernetes(objects, { volumes });
         expect(back.flatMap(({ faults }) => faults)).toEqual([]);
-        expect(manifestsOf(back)).toEqual([manifest]);
+        // The export has checked that `dst` makes no difference.
+        const withoutDst = manifestsOf(back).map((one) => ({ ...one, dst: undefined }));
+        expect(withoutDst).toEqual([manifest]);
       }),
       { numRuns: 500 },
     );

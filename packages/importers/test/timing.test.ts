@@ -41,3 +41,12 @@ it.each(["@every 1.5s", "@every 0s", "0 9 L * 1", "0 9 1,L * *", "0 9 ? * 6L", "
     ]);
   },
 );
+
+it.each([
+  ["*/30 1 * * *", "Literal"],
+  ["0,30 1 * * *", undefined],
+  ["*/30 * * * *", undefined],
+])("%s in a zone is imported with the dst %s", (schedule, dst) => {
+  for (const entries of [crontab(schedule), kubernetes(`TZ=Europe/London ${schedule}`)])
+    expect(manifestsOf(entries).map((one) => Object(one).dst)).toEqual([dst]);
+});

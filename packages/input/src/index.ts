@@ -54,3 +54,4 @@ export {
   wholeNumber,
 } from "./shape.ts";
 export { isPlainMap } from "./value-kind.ts";
+export { toEpochMs, type When } from "./when.ts";

@@ -23,6 +23,8 @@ const MONTHS = [
 const WEEKDAYS = ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"];
 
 const OFFSET = /(?:z|gmt|utc|(?:gmt|utc)? ?([+-])(\d\d):?(\d\d))$/;
+/** The zone and calendar that follow the offset in the text of a `Temporal.ZonedDateTime`. */
+const ANNOTATIONS = /(\[[^[\]]+\])+$/;
 const TIME = /(?:^|[t ])(\d\d?):(\d\d)(?::(\d\d)(?:\.(\d+))?)?(?: ?([ap])m)?(?=[ ,]|$)/;
 
 const refused = (reason: string): ParsedInstant => ({ ok: false, reason });
@@ -35,7 +37,7 @@ const refused = (reason: string): ParsedInstant => ({ ok: false, reason });
 export function parseInstant(text: string): ParsedInstant {
   if (typeof text !== "string") return refused("it is not a string");
   if (text.length > MAX_LENGTH) return refused("it is too long");
-  const source = text.trim().toLowerCase().replace(/\s+/g, " ");
+  const source = text.trim().replace(ANNOTATIONS, "").toLowerCase().replace(/\s+/g, " ");
   const offset = OFFSET.exec(source);
   if (offset === null) return refused("it has no UTC offset of the form Z or +01:00 at its end");
   const [, sign, hours = "0", minutes = "0"] = offset;

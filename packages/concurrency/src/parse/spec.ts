@@ -20,6 +20,7 @@ import {
   problem,
   readPlain,
   text,
+  toEpochMs,
   wholeNumber,
 } from "@mesh/input";
 import { MAX_SCHEDULE_NAME } from "../model/names.ts";
@@ -174,8 +175,7 @@ function normalizeBound(bound: unknown): unknown {
     const parsed = parseInstant(bound);
     return parsed.ok ? new Date(parsed.value).toISOString() : bound;
   }
-  const isDate = Object.prototype.toString.call(bound) === "[object Date]";
-  const at: unknown = isDate ? Number(bound) : (Object(bound).epochMilliseconds ?? bound);
+  const at = toEpochMs(bound);
   if (typeof at !== "number") return bound;
   return isInstant(at) ? new Date(at).toISOString() : String(at);
 }

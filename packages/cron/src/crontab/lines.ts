@@ -12,6 +12,8 @@ import {
 } from "../dialects/notes.ts";
 import { convertFields, convertMacro, datesOfWeek, splitQuartz } from "../dialects/schedule.ts";
 import type { CronExpression } from "../model/expression.ts";
+import { bitsOf } from "../parse/parse.ts";
+import { hasMinuteStar } from "../parse/schedule-bits.ts";
 import { admitTimeZone } from "../zones/names.ts";
 
 /**
@@ -131,10 +133,14 @@ function readEntry(line: Part, userColumn: boolean, time: ZoneOptions, addNote: 
     const message = "the time zone that CRON_TZ sets for this line is not known";
     addNote(schedule, { code: "timezone-unknown", message, help: "correct CRON_TZ above" });
   }
+  const expressions = time === undefined ? [] : convertSchedule(schedule, VIXIE, addNote);
+  // Unlike the strict form, cron follows the clock if the minutes begin with `*`.
+  const differs = expressions.some((one) => hasMinuteStar(one.source) && bitsOf(one).fixedTime);
   return {
     schedule: schedule.text,
-    expressions: time === undefined ? [] : convertSchedule(schedule, VIXIE, addNote),
+    expressions,
     ...time,
+    ...(differs && { dst: "Literal" as const }),
     ...user,
     ...(command.text === "" ? {} : readCommand(command, addNote)),
   };

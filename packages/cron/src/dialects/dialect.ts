@@ -25,7 +25,7 @@ export interface Dialect {
   readonly macros: Readonly<Record<string, string>>;
   /**
    * Whether the dialect treats these minute and hour fields as a fixed time, which runs exactly
-   * once when a clock change skips or repeats it. If absent, the rule of the strict form applies.
+   * once when a clock change skips or repeats it. If absent, that is so for fields without `*`.
    */
   readonly isFixedTime?: (minute: string, hour: string, hours: readonly number[]) => boolean;
 }
@@ -131,6 +131,9 @@ export const CLOUDFLARE: Dialect = {
   anyDay: /^\*$/,
   macros: {},
   positions: QUARTZ_POSITIONS,
+  // Cloudflare has no time zones, so this is the rule of the strict form.
+  isFixedTime: (minute, hour, hours) =>
+    !hour.includes("*") && (hours.length < 24 || !minute.includes("*")),
 };
 
 /** Spring's `CronExpression`, since Spring Framework 5.3. */

@@ -18,7 +18,7 @@ export interface Bits {
   readonly everyDay: boolean;
   /** Whether any date can match: 30 February cannot. */
   readonly possible: boolean;
-  /** Whether neither the minute nor the hour field has an item that starts with `*`. */
+  /** Whether the hours have no `*`, and leave out an hour unless the minutes have none either. */
   readonly fixedTime: boolean;
   /** Set for a schedule with a dialect. */
   readonly extension: Extension | undefined;

@@ -1,20 +1,21 @@
-import { argumentRangeError, argumentTypeError, type Instant } from "@mesh/input";
+import {
+  argumentRangeError,
+  argumentTypeError,
+  type Instant,
+  toEpochMs,
+  type When,
+} from "@mesh/input";
 
-/** An instant: a `Date`, or a number of milliseconds since 1970-01-01T00:00Z. */
-export type When = Date | Instant;
+export type { When };
 
 /** The latest instant that a `Date` can hold, in milliseconds. The earliest is its negative. */
 export const MAX_INSTANT = 8.64e15;
 
-/** A `Date` or number as epoch milliseconds. If it is invalid, the error names it as `name`. */
+/** A time as epoch milliseconds. If it is invalid, the error names it as `name`. */
 export function instantOf(value: When, name: string): Instant {
-  let instant = value as number;
-  if (typeof value !== "number") {
-    try {
-      instant = Date.prototype.getTime.call(value);
-    } catch {
-      throw argumentTypeError(`${name} must be a Date or a number of milliseconds`);
-    }
+  const instant = typeof value === "number" ? value : toEpochMs(value);
+  if (typeof instant !== "number") {
+    throw argumentTypeError(`${name} must be a Date, milliseconds, an Instant or a ZonedDateTime`);
   }
   if (!(instant >= -MAX_INSTANT && instant <= MAX_INSTANT)) {
     throw argumentRangeError(`${name} is not a valid instant`);

@@ -27,6 +27,8 @@ let high = 0;
 let starred = false;
 let stopped: Stop = { why: "item", from: 0, to: 0 };
 
+const FULL_HOURS = 0xff_ffff;
+
 const [MINUTE, HOUR, DAY_OF_MONTH, MONTH, DAY_OF_WEEK] = FIELDS;
 
 /** The bit masks of a valid string, else `undefined`. `diagnose` then finds out what is wrong. */
@@ -40,10 +42,10 @@ export function scan(text: string): Bits | undefined {
   at = scanField(text, at, MINUTE);
   const minuteLow = low;
   const minuteHigh = high;
-  let fixedTime = !starred;
+  const hasMinuteStar = starred;
   at = scanField(text, skipBlanks(text, at), HOUR);
   const hour = low;
-  fixedTime &&= !starred;
+  const fixedTime = !starred && (!hasMinuteStar || hour !== FULL_HOURS);
   at = scanField(text, skipBlanks(text, at), DAY_OF_MONTH);
   const dayOfMonth = low;
   at = scanField(text, skipBlanks(text, at), MONTH);

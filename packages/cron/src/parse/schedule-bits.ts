@@ -33,8 +33,12 @@ export function scheduleBits(schedule: CronSchedule, bitsOf: (cron: CronExpressi
   );
   const offsets = seconds.map((second) => second * 1000);
   const extension = { hasSeconds, days, from, through, offsets };
-  return { ...times, source, everyDay: false, possible, extension };
+  const fixedTime = times.fixedTime && !hasMinuteStar(times.source);
+  return { ...times, source, everyDay: false, possible, fixedTime, extension };
 }
+
+/** A dialect's strict expressions have a `*` in the minutes only if it follows the clock there. */
+export const hasMinuteStar = (strict: string): boolean => /^\S*\*/.test(strict);
 
 /** A month's first day, in days since 1970. A month outside 1 to 12 rolls into another year. */
 const firstDay = (year: number, month: number): number => Date.UTC(year, month - 1) / 86_400_000;

@@ -9,8 +9,7 @@ import { nextMinute, previousMinute } from "./zoned.ts";
 export const MINUTE = 60_000;
 
 /**
- * Whether the rule `Once` applies: unless `dst` is `Literal`, it does for an expression without `*`
- * in its minute and hour fields.
+ * Whether the rule `Once` applies: unless `dst` is `Literal`, it does for a fixed time.
  */
 export const occursOnce = (bits: Bits, dst: string | undefined): boolean =>
   dst === undefined ? bits.fixedTime : checkDst(dst) === "Once" && bits.fixedTime;

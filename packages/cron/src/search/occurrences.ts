@@ -19,8 +19,8 @@ export interface Zoned {
   /**
    * What happens to a time that the clock skips or shows twice. `Once`, the default: both occur
    * once, a skipped time when the clock has jumped, a repeated time when it is first shown.
-   * `Literal`: a skipped time does not occur, a repeated time occurs twice. Expressions with a `*`
-   * in the minute or hour field are read as `Literal`, with exceptions in some dialects.
+   * `Literal`: a skipped time does not occur, a repeated time occurs twice. An expression with `*`
+   * in its hours, or in the minutes of all 24 hours, is read as `Literal`. Dialects can differ.
    */
   readonly dst?: "Literal" | "Once" | undefined;
   /** The source of time zone data. The default is the JavaScript engine. */
@@ -39,7 +39,7 @@ const FALLBACK_LIMIT = 100;
 const MAX_WITHOUT_LIMIT = 100_000;
 
 /**
- * The first occurrence later than `after`: a `Date` if `after` is one, else a number.
+ * The first occurrence later than `after`: a number if `after` is one, else a `Date`.
  * `undefined` means that there is none within the horizon; there may be a later one.
  * Throws a `RangeError` for an invalid instant and a `TimeZoneError` for an unknown time zone.
  *
@@ -47,7 +47,7 @@ const MAX_WITHOUT_LIMIT = 100_000;
  */
 export function nextOccurrence(
   cron: CronExpression | CronSchedule,
-  after: Date,
+  after: Exclude<When, Instant>,
   options?: Zoned & Horizon,
 ): Date | undefined;
 export function nextOccurrence(
@@ -59,12 +59,12 @@ export function nextOccurrence(
   cron: CronExpression | CronSchedule,
   after: When,
   options?: Zoned & Horizon,
-): When | undefined;
+): Date | Instant | undefined;
 export function nextOccurrence(
   cron: CronExpression | CronSchedule,
   after: When,
   options?: Zoned & Horizon,
-): When | undefined {
+): Date | Instant | undefined {
   const from = instantOf(after, "after");
   const bits = bitsOf(cron);
   const zone = zoneIn(options);
@@ -84,12 +84,12 @@ export function nextOccurrence(
 }
 
 /**
- * The last occurrence earlier than `before`: a `Date` if `before` is one, else a number.
+ * The last occurrence earlier than `before`: a number if `before` is one, else a `Date`.
  * `undefined` means that there is none within the horizon; there may be an earlier one.
  */
 export function previousOccurrence(
   cron: CronExpression | CronSchedule,
-  before: Date,
+  before: Exclude<When, Instant>,
   options?: Zoned & Horizon,
 ): Date | undefined;
 export function previousOccurrence(
@@ -101,12 +101,12 @@ export function previousOccurrence(
   cron: CronExpression | CronSchedule,
   before: When,
   options?: Zoned & Horizon,
-): When | undefined;
+): Date | Instant | undefined;
 export function previousOccurrence(
   cron: CronExpression | CronSchedule,
   before: When,
   options?: Zoned & Horizon,
-): When | undefined {
+): Date | Instant | undefined {
   const from = instantOf(before, "before");
   const bits = bitsOf(cron);
   const zone = zoneIn(options);
@@ -124,30 +124,29 @@ export function previousOccurrence(
  */
 export function occurrencesBetween(
   cron: CronExpression | CronSchedule,
-  window: { readonly after: Date; readonly through: Date },
+  window: { readonly after: Exclude<When, Instant>; readonly through: When },
   options?: Zoned & { readonly limit?: number | undefined },
 ): Date[];
 export function occurrencesBetween(
   cron: CronExpression | CronSchedule,
-  window: { readonly after: Instant; readonly through: Instant },
+  window: { readonly after: Instant; readonly through: When },
   options?: Zoned & { readonly limit?: number | undefined },
 ): Instant[];
 export function occurrencesBetween(
   cron: CronExpression | CronSchedule,
   window: { readonly after: When; readonly through: When },
   options?: Zoned & { readonly limit?: number | undefined },
-): When[] {
+): (Date | Instant)[] {
   const { after, through } = checkWindow(window, options);
   const from = instantOf(after, "after");
   const end = instantOf(through, "through");
-  checkSameKind(after, through);
   const bits = bitsOf(cron);
   const zone = zoneIn(options);
   const isOnce = occursOnce(bits, options?.dst);
   const last = Math.floor(end / MINUTE);
   return listUpTo(options?.limit ?? undefined, (limit) => {
     const count = limit > 0 ? limit : FALLBACK_LIMIT;
-    const found: When[] = [];
+    const found: (Date | Instant)[] = [];
     for (let at = from; found.length + 1 <= count;) {
       at = nextInstant(bits, zone, isOnce, at, last);
       if (at > end) break;
@@ -159,31 +158,30 @@ export function occurrencesBetween(
 
 /**
  * An iterator over the occurrences later than `after`, up to and including `through`, oldest first.
- * Without `through` or a positive `limit`, it ends only after the last one. There is no horizon.
+ * Without `through` or `limit`, it ends only after the last one. There is no horizon. A `limit`
+ * that is not positive gives none.
  */
 export function occurrences(
   cron: CronExpression | CronSchedule,
-  window: { readonly after: Date; readonly through?: Date | undefined },
+  window: { readonly after: Exclude<When, Instant>; readonly through?: When | undefined },
   options?: Zoned & { readonly limit?: number | undefined },
 ): IterableIterator<Date>;
 export function occurrences(
   cron: CronExpression | CronSchedule,
-  window: { readonly after: Instant; readonly through?: Instant | undefined },
+  window: { readonly after: Instant; readonly through?: When | undefined },
   options?: Zoned & { readonly limit?: number | undefined },
 ): IterableIterator<Instant>;
 export function occurrences(
   cron: CronExpression | CronSchedule,
   window: { readonly after: When; readonly through?: When | undefined },
   options?: Zoned & { readonly limit?: number | undefined },
-): IterableIterator<When> {
+): IterableIterator<Date | Instant> {
   const { after, through } = checkWindow(window, options);
   const from = instantOf(after, "after");
   const end = through === undefined ? MAX_INSTANT : instantOf(through, "through");
-  checkSameKind(after, through ?? after);
   const bits = bitsOf(cron);
   const zone = zoneIn(options);
-  const limit = checkLimit(options?.limit ?? 0);
-  const range = { from, end, count: limit > 0 ? limit : Infinity };
+  const range = { from, end, count: checkLimit(options?.limit ?? Infinity) };
   return iterate(bits, zone, occursOnce(bits, options?.dst), range, typeof after === "number");
 }
 
@@ -229,7 +227,7 @@ function* iterate(
   isOnce: boolean,
   { from, end, count }: { readonly from: Instant; readonly end: Instant; readonly count: number },
   asNumber: boolean,
-): Generator<When, undefined, undefined> {
+): Generator<Date | Instant, undefined, undefined> {
   for (let at = from, nth = 1; nth <= count; nth++) {
     const last = Math.min(at + horizonOf(Infinity, bits, at / MINUTE) * MINUTE, end);
     at = nextInstant(bits, zone, isOnce, at, Math.floor(last / MINUTE));
@@ -268,10 +266,4 @@ function checkWindow<Window extends object>(window: Window, options: Zoned | und
     (!options?.timeZone && misnamedZone(window) && "timeZone");
   if (misplaced) throw argumentTypeError(`${misplaced} belongs in the options, after the window`);
   return window;
-}
-
-function checkSameKind(after: When, through: When): void {
-  if (typeof after !== typeof through) {
-    throw argumentTypeError("after and through must both be Dates or both be numbers");
-  }
 }

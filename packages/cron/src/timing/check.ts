@@ -8,7 +8,7 @@ import {
   quote,
   wholeNumber,
 } from "@mesh/input";
-import { instantOf } from "../model/instant.ts";
+import { instantOf, type When } from "../model/instant.ts";
 import type { Zoned } from "../search/occurrences.ts";
 import { type LocalTime, localTime } from "../zones/local-time.ts";
 import { admitTimeZone } from "../zones/names.ts";
@@ -36,7 +36,7 @@ const MAX_EXCLUDED_DATES = 1000;
  */
 export function checkTiming<InCall = true>(
   timing: TimingArgument<InCall>,
-  options: { readonly after?: Instant | undefined; readonly zones?: ZoneSource | undefined } = {},
+  options: { readonly after?: When | undefined; readonly zones?: ZoneSource | undefined } = {},
 ): readonly Diagnostic[] {
   const timeZone = timeZoneOf(timing, checkOptions(options, "after"));
   const after = options.after === undefined ? -1 : instantOf(options.after, "after");

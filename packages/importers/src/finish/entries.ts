@@ -1,4 +1,9 @@
-import { type JobTemplate, type Manifest, safeParseManifest } from "@mesh/declaration";
+import {
+  type CronJobManifest,
+  type JobTemplate,
+  type Manifest,
+  safeParseManifest,
+} from "@mesh/declaration";
 import { type Draft, namespaceOption } from "../model/draft.ts";
 import type { Entry, ImportOptions } from "../model/entry.ts";
 import { withLauncher } from "./launcher.ts";
@@ -25,7 +30,9 @@ export function finish(drafts: readonly Draft[], options: ImportOptions): readon
     const secrets = [...(split.template.secrets ?? []), ...added];
     const jobTemplate = { ...split.template, ...(secrets.length > 0 && { secrets }) };
     const manifests = heads.map((head): Manifest => {
-      return head.kind === "Job" ? { ...head, ...jobTemplate } : { ...head, jobTemplate };
+      return head.kind === "Job"
+        ? { ...head, ...jobTemplate }
+        : { ...withClockRule(head), jobTemplate };
     });
     checkManifests(manifests, draft);
     if (faults.length > 0) return leftOut;
@@ -38,6 +45,14 @@ export function finish(drafts: readonly Draft[], options: ImportOptions): readon
     }
     return { place, original, manifests, notes, steps, faults, offers, startsThere };
   });
+}
+
+/** Each source follows the clock for `*` in the minutes of fixed hours, and a manifest does not. */
+function withClockRule<T extends Omit<CronJobManifest, "jobTemplate">>(head: T): T {
+  const { schedule = "", dialect, timezone = "UTC" } = head;
+  const [minute = "", hour = ""] = schedule.split(/\s+/);
+  const differs = !dialect && timezone !== "UTC" && minute.includes("*") && !hour.includes("*");
+  return differs ? { ...head, dst: "Literal" } : head;
 }
 
 function prepare(given: JobTemplate, draft: Draft, options: ImportOptions): Split {
