@@ -1,3 +1,4 @@
+import { checkBatchLength } from "../jobs/enqueue.ts";
 import type { Defined, InputMember, InputOf, ValidJobs, WithWork } from "../model/enqueued-job.ts";
 import type { JobTemplate } from "../model/schedule.ts";
 import type { Definitions } from "../runtime/context.ts";
@@ -86,7 +87,10 @@ export function acceptingDefinitions<Calls extends Record<Call, unknown>>(
       Array.isArray(list) ? list.map((item, index) => convert(item, `${name}[${index}].`)) : list;
   const converters: Record<Call, (argument: unknown) => unknown> = {
     enqueue: withName,
-    enqueueMany: each("jobs", withName),
+    enqueueMany(jobs) {
+      checkBatchLength(jobs);
+      return each("jobs", withName)(jobs);
+    },
     apply: ofSchedule,
     sync: each("schedules", ofSchedule),
     pauseWork: nameOf,

@@ -4,6 +4,7 @@
 
 import { createHash } from "node:crypto";
 import { isPlainMap } from "@mesh/input";
+import { checkBatchLength } from "../jobs/enqueue.ts";
 import type { EnqueuedJob, JobView } from "../model/enqueued-job.ts";
 import type { EnqueueOptions, HandlerContext } from "../model/handler-context.ts";
 import { executionOf } from "./context.ts";
@@ -44,6 +45,7 @@ export function hookEnqueueCalls(context: HandlerContext): EnqueueCalls {
     },
     async enqueueMany(given, options) {
       if (!Array.isArray(given)) return context.enqueueMany(given, options);
+      checkBatchLength(given);
       const all = Array.from(given, (job: EnqueuedJob) => identify(job, options));
       const [jobs, keys] = [all.map(({ job }) => job), all.map(({ key }) => key)];
       return sendOnce(context, keys, options, () => context.enqueueMany(jobs as never, options));

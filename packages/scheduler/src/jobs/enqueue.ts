@@ -114,19 +114,14 @@ export function recordsOfJobs(
   if (!Array.isArray(jobs)) {
     throw typeError("invalidArgument", `enqueueMany takes an array of Jobs, found ${quote(jobs)}`);
   }
-  const tooLarge = (limit: string): Error =>
-    rangeError(
-      "limitExceeded",
-      `${call} takes at most ${limit}: split jobs into several calls, in one transaction ` +
-        "if they must commit together",
-    );
-  if (jobs.length > MAX_BATCH_JOBS) throw tooLarge(`${MAX_BATCH_JOBS} Jobs, found ${jobs.length}`);
+  checkBatchLength(jobs, call);
   let bytes = 0;
   return Array.from(jobs, (job: EnqueuedJob, index) => {
     try {
       const record = recordOf(job, index);
       bytes += Buffer.byteLength(record.spec) + (record.facts?.length ?? 0);
-      if (bytes > MAX_BATCH_BYTES) throw tooLarge(`${MAX_BATCH_BYTES / 2 ** 20} MiB of input`);
+      if (bytes > MAX_BATCH_BYTES)
+        throw tooLarge(call, `${MAX_BATCH_BYTES / 2 ** 20} MiB of input`);
       return record;
     } catch (error) {
       if (error instanceof Error) prefixMessage(error, `jobs[${index}]: `);
@@ -134,6 +129,19 @@ export function recordsOfJobs(
     }
   });
 }
+
+/** Throws for a list of too many Jobs. It comes before anything that copies the list's items. */
+export function checkBatchLength(jobs: unknown, call = "enqueueMany"): void {
+  if (Array.isArray(jobs) && jobs.length > MAX_BATCH_JOBS)
+    throw tooLarge(call, `${MAX_BATCH_JOBS} Jobs, found ${jobs.length}`);
+}
+
+const tooLarge = (call: string, limit: string): Error =>
+  rangeError(
+    "limitExceeded",
+    `${call} takes at most ${limit}: split jobs into several calls, in one transaction ` +
+      "if they must commit together",
+  );
 
 /** Prefixes the message and stack in place, so that the error keeps its class and code. */
 function prefixMessage(error: Error, prefix: string): void {

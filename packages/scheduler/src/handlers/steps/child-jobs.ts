@@ -3,7 +3,7 @@
 
 import type { Instant } from "@mesh/input";
 import { PermanentError } from "../../errors/errors.ts";
-import { firstIndexesOf } from "../../jobs/child-lists.ts";
+import { fingerprintsOf, firstIndexesOf } from "../../jobs/child-lists.ts";
 import {
   childRecords,
   describeEscape,
@@ -37,8 +37,6 @@ export interface List {
   readonly label: string;
   readonly stored: string;
   readonly jobs: readonly EnqueuedJob[];
-  /** The fingerprints of `jobs`, to recognize the list in a replay. */
-  readonly items: string;
   /**
    * For each Job, its index in the list that was first stored. Undefined in the first execution.
    */
@@ -55,14 +53,14 @@ export interface Obstacle {
 
 /** Maps each Job of the list to its index in the first execution. Throws if the lists differ. */
 export async function indexesOf(list: Omit<List, "indexes">): Promise<List["indexes"]> {
-  const { execution, journal, stored, jobs, items, label } = list;
+  const { execution, journal, stored, jobs, label } = list;
   const { store, definitions } = execution.runtime;
   const entry = journal.get(stored);
   if (entry === undefined) return undefined;
   const { call, count, budget: createdIn } = entry.value as Created;
   // An entry without fingerprints is from an earlier release, so only the length can be compared.
   if (entry.items === undefined && jobs?.length === count) return undefined;
-  const exact = firstIndexesOf(items, entry.items ?? "?");
+  const exact = jobs?.length === count && firstIndexesOf(itemsOf(list), entry.items ?? "?");
   if (exact && !exact.includes(undefined)) return exact as readonly number[];
   const what = `${label} got other Jobs than in its first run`;
   const fix = 'build it from the result of a step, as in await step("list", () => query())';
@@ -82,13 +80,18 @@ export async function indexesOf(list: Omit<List, "indexes">): Promise<List["inde
   throw fatal(new PermanentError(message), { kind: "changedChildren" });
 }
 
+/** The list's fingerprints. They expand every input, so the list's size must be checked first. */
+const itemsOf = ({ execution, jobs }: Pick<List, "execution" | "jobs">): string =>
+  fingerprintsOf(jobs, (work) => execution.runtime.definitions?.nameOf(work) ?? work);
+
 /** Stores the children together with their step, unless another Job holds a unique key for now. */
 export async function create(list: List): Promise<Obstacle | undefined> {
-  const { execution, journal, stored, budget, items } = list;
+  const { execution, journal, stored, budget } = list;
   const { runtime } = execution;
   signalOf(execution).throwIfAborted();
   const call = callPrefixOf(execution.record) + runtime.newId();
   const records = await recordsOf(list, call, list.jobs);
+  const items = itemsOf(list);
   const json = JSON.stringify({ value: { call, count: records.length, budget } satisfies Created });
   const obstacle = await withChildren(list, records, (write) =>
     journal.save(stored, json, { items }, write),

@@ -6,7 +6,6 @@ import { budgetOf, type ChildrenFacts, decideChildren } from "@mesh/jobs/interna
 import { summarizeError } from "@mesh/views";
 import { ChildFailedError, PermanentError } from "../../errors/errors.ts";
 import { errorFrom } from "../../errors/stored-error.ts";
-import { fingerprintsOf } from "../../jobs/child-lists.ts";
 import { childIdOf } from "../../jobs/child-records.ts";
 import { decodeValue } from "../../model/encoding/decoder.ts";
 import type { TypeMarks } from "../../model/encoding/marks.ts";
@@ -89,7 +88,7 @@ export function childrenOperation(
 ): Operation {
   checkName("call of children", name, options);
   const { execution } = childWaits;
-  const { definitions, telemetry } = execution.runtime;
+  const { telemetry } = execution.runtime;
   const { key, onFailure = "Fail" } = options;
   const stored = operationName("children", name, key);
   const label = `children ${quote(name)}`;
@@ -101,9 +100,8 @@ export function childrenOperation(
     mayWait: true,
     async open(journal, isHeld) {
       await asPermanent(label, () => check(options, optionsShape, "invalid options"));
-      const items = fingerprintsOf(jobs, (work) => definitions?.nameOf(work) ?? work);
       const budget = budgetOf(stateOf(execution));
-      const list = { execution, journal, label, stored, jobs, items, budget };
+      const list = { execution, journal, label, stored, jobs, budget };
       const given = { ...list, trace: telemetry?.trace(), name, onFailure, childWaits, isHeld };
       return open({ ...given, indexes: await indexesOf(given) });
     },
