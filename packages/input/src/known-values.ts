@@ -23,6 +23,8 @@ export interface TextCuts {
 /** Returns the ranges in order. Ranges that overlap or touch are merged. */
 export type ValueFinder = (text: string, cuts?: TextCuts) => readonly ValueRange[];
 
+const MIN_ENCODED_LENGTH = 1_024;
+
 /**
  * Returns a function that finds the values: as they are, line by line, as JSON, `util.inspect`,
  * the parts of a URL and base64 spell them, and cut off before an ellipsis. Its time is linear in
@@ -32,16 +34,24 @@ export function knownValueFinder(
   values: Iterable<string>,
   { minLength, minPartLength }: ValueLengths,
 ): ValueFinder {
-  const spellings = [...new Set(values)]
-    .filter(({ length }) => length >= minLength)
-    .flatMap(spellingsOf)
-    .filter((spelling) => spelling.length >= minLength && spelling.trim() !== "");
-  if (spellings.length === 0) return () => [];
-  const root = prefixOf(spellings, 0);
+  const known = [...new Set(values)].filter(({ length }) => length >= minLength);
+  if (known.length === 0) return () => [];
+  const longest = known.reduce((most, { length }) => Math.max(most, length), 0);
+  let root = prefixOf([], 0);
+  // A short text can hold only the beginning of a long value, so no more of it is encoded.
+  let encodedLength = 0;
   return (text, { isCutAtStart = false, isCutAtEnd = false } = {}) => {
+    const needed = isCutAtStart ? longest : Math.min(longest, text.length + MIN_ENCODED_LENGTH);
+    if (encodedLength < needed) {
+      encodedLength = 2 * needed;
+      const spellings = known
+        .flatMap((value) => spellingsOf(value, encodedLength))
+        .filter((spelling) => spelling.length >= minLength && spelling.trim() !== "");
+      root = prefixOf(spellings, 0);
+    }
     const ranges: ValueRange[] = [];
     if (isCutAtStart) {
-      const end = cutOffLength(spellings, text, minPartLength);
+      const end = cutOffLength(root.spellings, text, minPartLength);
       if (end > 0) addRange(ranges, 0, end);
     }
     let prefix = root;
@@ -154,15 +164,17 @@ function extended(prefix: Prefix, code: number): Prefix | undefined {
 
 declare const btoa: (bytes: string) => string;
 
-function spellingsOf(value: string): readonly string[] {
-  if (/^[\w.-]*$/.test(value)) return [value, ...base64Of(value)];
+/** Each line of the value, and the encodings of its first `length` characters. */
+function spellingsOf(whole: string, length: number): readonly string[] {
+  const value = whole.slice(0, length);
+  if (/^[\w.-]*$/.test(whole)) return [value, ...base64Of(value)];
   const component = encodeURIComponent(value.toWellFormed());
   const bytes = unescape(component);
   const inspected = value.replace(/[\p{Cc}\p{Cs}\\]/gu, inspectEscape);
   const spellings = [
     value,
     // `inspect` prints a long string line by line, and a program can quote one line.
-    ...value.split(/[\r\n]+/).map((line) => line.trim()),
+    ...whole.split(/[\r\n]+/).map((line) => line.trim()),
     JSON.stringify(value).slice(1, -1),
     inspected,
     inspected.replaceAll("'", "\\'"),

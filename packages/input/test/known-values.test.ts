@@ -60,6 +60,13 @@ it("finds what a search for each value at each offset finds", () => {
   );
 });
 
+it("finds a long value in a long text after a short one", () => {
+  const value = "pass word ".repeat(1_000).concat("end");
+  const find = knownValueFinder([value], { minLength: 1, minPartLength: 4 });
+  expect(find("pass+word…")).toEqual([{ start: 0, end: 9 }]);
+  expect(find(`<${encodeURI(value)}>`)).toEqual([{ start: 1, end: 14_004 }]);
+});
+
 it("reads each character a bounded number of times, however the values repeat", () => {
   const values = Array.from({ length: 50 }, (_, i) => `${"a".repeat(100 + i)}b`);
   const find = knownValueFinder(values, { minLength: 1, minPartLength: 4 });
