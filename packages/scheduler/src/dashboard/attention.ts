@@ -3,6 +3,7 @@ import type { JobStatus } from "@mesh/jobs";
 import type { Attention, Mark, Strips } from "@mesh/views";
 import { cached } from "../inspect/cache.ts";
 import { type DependentsOf, readDependents } from "../inspect/dependents.ts";
+import { shownErrorOf } from "../inspect/filter.ts";
 import { isoText, type Naming, PLAIN } from "../inspect/job-page.ts";
 import { findLaggingSchedules, type LaggingSchedule, MAX_LAGGING } from "../inspect/lagging.ts";
 import { caughtUpTest, mergedTest } from "../inspect/merged-occurrences.ts";
@@ -15,9 +16,8 @@ import {
 import { OVERDUE_REASON, overdueMarks, overdueOf } from "../inspect/overdue.ts";
 import { loadMissedSpecs, ownExitCode, specOf, summaryOf, whyNotRun } from "../inspect/views.ts";
 import { asWoken } from "../inspect/woken.ts";
-import { lastErrorOf, withoutKey } from "../jobs/error-pattern.ts";
+import { withoutKey } from "../jobs/error-pattern.ts";
 import { sumOf } from "../model/collections.ts";
-import { storedState } from "../model/job-state.ts";
 import { isRemote, leaseExpiredAt, nodeOf } from "../model/phase.ts";
 import type { QueuedWork } from "../model/records.ts";
 import {
@@ -30,6 +30,7 @@ import {
 } from "../model/records.ts";
 import { waitingSince } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { pace } from "../runtime/pacing.ts";
 import type { Buckets, ListedRun, RunCount } from "../stores/listing.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { countFilled, findFilledMarks, readFilledTimes } from "./filled-gaps.ts";
@@ -70,7 +71,10 @@ async function findAttention(
   const lastJobs = byKeyText(lastKeys.length === 0 ? [] : await store.loadJobs(lastKeys));
   // One at a time: after a bad night there are hundreds, and workers need connections too.
   const found: (Attention | undefined)[] = [];
-  for (const group of failed) found.push(await failureOf(group, lastJobs, naming, dependentsOf));
+  for (const group of failed) {
+    await pace();
+    found.push(await failureOf(runtime, group, lastJobs, naming, dependentsOf));
+  }
   const allMissedBy = Map.groupBy(missed.runs, scheduleOf);
   const missedBy = new Map([...allMissedBy].slice(0, SHOWN));
   const hasUnlistedMissed = !missed.isComplete || allMissedBy.size > SHOWN;
@@ -169,6 +173,7 @@ const inOrder = ({ failures }: FailureGroup): readonly Failure[] =>
 
 /** `lastJobs` has each group's last failure. Deletions reach that one last, and end the item. */
 async function failureOf(
+  { redactor }: Runtime,
   group: FailureGroup,
   lastJobs: ReadonlyMap<string, JobRecord>,
   naming: Naming,
@@ -191,7 +196,7 @@ async function failureOf(
       ? { failedAt: isoText(endedAt ?? last.at) }
       : namesOf(schedule, group.hasUnlistedKeys)),
     ...(schedule?.key !== undefined && {
-      error: withoutKey(lastErrorOf(storedState(job), job.spec).pattern, schedule.key),
+      error: withoutKey(shownErrorOf(job, redactor).pattern, schedule.key),
     }),
     firstAt: isoText(first.at),
     lastAt: isoText(last.at),

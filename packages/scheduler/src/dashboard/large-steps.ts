@@ -1,8 +1,11 @@
 // A step's result can have megabytes. The dashboard shows only its beginning, and searches it for
 // hidden values once, instead of for each list that has its Job.
 
-import { asField } from "../inspect/step-entries.ts";
+import { parseInPieces } from "../jobs/stored-json.ts";
+import { asField } from "../model/journal-entries.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
+import type { Outcome } from "../model/values.ts";
+import { mapPaced, runPaced } from "../runtime/pacing.ts";
 import { isLargeEntry, type ListedValue } from "../stores/job-data.ts";
 import type { InternalStore } from "../stores/store.ts";
 
@@ -38,7 +41,7 @@ export function beginningOf(whole: unknown): unknown {
 /** Returns a function that lists the hidden values in the steps that `values` has left out. */
 export function largeStepReader(
   store: InternalStore,
-  secretsIn: (value: unknown) => readonly string[],
+  secretsIn: (value: unknown) => Promise<readonly string[]>,
 ): (job: JobRecord, values: readonly ListedValue[]) => Promise<readonly string[]> {
   const cache = new Map<string, readonly string[]>();
   let characters = 0;
@@ -50,9 +53,11 @@ export function largeStepReader(
     const known = cache.get(key);
     if (known !== undefined) return known;
     const steps = (await store.jobData.read(job, "step")).filter(isLargeEntry);
-    const secrets = steps.flatMap(({ name, value }) =>
-      secretsIn(asField(name, JSON.parse(value).value)),
-    );
+    const inSteps = await mapPaced(steps, async ({ name, value }) => {
+      const outcome = (await runPaced(parseInPieces(value))) as Outcome;
+      return secretsIn(asField(name, outcome.value));
+    });
+    const secrets = inSteps.flat();
     if (characters > CACHED_CHARACTERS) {
       cache.clear();
       characters = 0;

@@ -6,16 +6,15 @@ import type {
   JobStatus,
   JobTotals,
 } from "@mesh/views";
-import { excerpt } from "@mesh/views";
 import { cached } from "../inspect/cache.ts";
 import { readRelations } from "../inspect/dependents.ts";
 import {
   type DashboardFilter,
   formatCursor,
-  indexInJson,
   parseQualifiedId,
   type ResolvedFilter,
   selectionOf,
+  shownErrorOf,
 } from "../inspect/filter.ts";
 import {
   delayFieldsOf,
@@ -29,18 +28,17 @@ import { countJobs, findJobs, NO_JOBS, sumCounts } from "../inspect/list.ts";
 import { knownRecords, resolveFilter } from "../inspect/queue-names.ts";
 import { awaitedStep } from "../inspect/step-entries.ts";
 import { asWoken } from "../inspect/woken.ts";
-import { lastErrorOf } from "../jobs/error-pattern.ts";
 import { sumOf } from "../model/collections.ts";
 import { storedState } from "../model/job-state.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { mapPaced, pace } from "../runtime/pacing.ts";
 import { isInScan, type ScannedJobs } from "../stores/listing.ts";
 import { queueDirectory } from "../stores/queue-directory.ts";
 import { namespaceOf } from "../validation/input.ts";
 
 // The dashboard's Job list: a page, the counts on its tabs, and the failures by error.
 
-const PREVIEW_LENGTH = 200;
 export const MAX_GROUPS = 50;
 /** The most Jobs whose errors one request reads. Their long histories make them slow to read. */
 export const MAX_ERRORS_READ = 1_500;
@@ -58,16 +56,17 @@ export async function readJobList(
   const relationsOf = await readRelations(runtime.store, naming === PLAIN ? shown : []);
   const nodeHoldupOf = await readNodeHoldups(naming, shown, runtime.store.now());
   const { store, redactor } = runtime;
+  const rows = await asWoken(store, await mapPaced(shown, (job) => redactor?.row(job) ?? job));
   const items: JobRow[] = [];
-  for (const stored of await asWoken(store, shown)) {
-    const record = redactor?.job(stored) ?? stored;
+  for (const [index, record] of rows.entries()) {
+    await pace();
     const row = jobRow(record, naming, store.now());
     items.push({
       ...row,
       ...delayFieldsOf(row, await awaitedStep(store, record), store.now()),
       ...nodeHoldupOf(record),
       ...relationsOf(record),
-      inputPreview: naming === PLAIN ? previewOf(record, query.search) : undefined,
+      inputPreview: await previewOf(runtime, shown[index] as JobRecord, query.search),
     });
   }
   return {
@@ -85,14 +84,16 @@ async function findById(runtime: Runtime, filter: ResolvedFilter): Promise<reado
     { namespace: namespaceOf(filter), id: filter.search },
     ...(qualified ? [qualified] : []),
   ];
-  const { scan, matches } = selectionOf(runtime, filter);
-  return (await runtime.store.loadJobs(keys)).filter((job) => isInScan(job, scan) && matches(job));
+  const { scan, select } = selectionOf(runtime, filter);
+  return select((await runtime.store.loadJobs(keys)).filter((job) => isInScan(job, scan)));
 }
 
-function previewOf({ spec }: JobRecord, search = ""): string | undefined {
-  const json: string | undefined = JSON.stringify(JSON.parse(spec).input);
-  if (json === undefined) return undefined;
-  return excerpt(json, indexInJson(json, search.toLowerCase()) ?? 0, PREVIEW_LENGTH);
+async function previewOf(
+  { redactor }: Runtime,
+  record: JobRecord,
+  search = "",
+): Promise<string | undefined> {
+  return (await redactor?.excerpt(record, search.toLowerCase())) ?? redactor?.excerpt(record, "");
 }
 
 /** The counts by status. `failure` narrows only that of the failed Jobs. */
@@ -100,11 +101,11 @@ export async function readTotals(runtime: Runtime, given: DashboardFilter): Prom
   const filter = await resolveFilter(runtime, given);
   const totals = await countByStatus(runtime, { ...filter, open: undefined });
   if (filter.open === undefined) return totals;
-  const { scan, matches } = selectionOf(runtime, { ...filter, status: "failed" });
+  const { scan, select } = selectionOf(runtime, { ...filter, status: "failed" });
   // A failure's time is in its attempts, which `open` lacks.
   const failed =
     (filter.since ?? filter.until) === undefined
-      ? [...filter.open.values()].filter((job) => isInScan(job, scan) && matches(job))
+      ? await select([...filter.open.values()].filter((job) => isInScan(job, scan)))
       : (await newestFailures(runtime, filter, MAX_ERRORS_READ)).records;
   const { counts, all = sumOf(Object.values(counts), Number) } = totals;
   return { ...totals, counts: { ...counts, failed: failed.length }, all };
@@ -161,17 +162,16 @@ export async function readFailureGroups(
     await resolveFilter(runtime, { ...filter, searchesRow: true }),
     maxJobs,
   );
-  const failures = records
-    .map((record) => {
-      const state = storedState(record);
-      const at = state.job?.completedAt ?? record.createdAt;
-      return {
-        error: lastErrorOf(state, record.spec, runtime.redactor?.textOf(record)),
-        at,
-        work: naming.workOf(record),
-      };
-    })
-    .sort((a, b) => b.at - a.at);
+  const failures = await mapPaced(records, (record) => {
+    const state = storedState(record);
+    const at = state.job?.completedAt ?? record.createdAt;
+    return {
+      error: shownErrorOf(record, runtime.redactor),
+      at,
+      work: naming.workOf(record),
+    };
+  });
+  failures.sort((a, b) => b.at - a.at);
   const groups = [...Map.groupBy(failures, ({ error }) => error.pattern)]
     .map(([error, own]): FailureGroup => {
       const newest = own[0] as (typeof own)[number];

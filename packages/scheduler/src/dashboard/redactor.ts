@@ -1,88 +1,116 @@
 // A secret that is hidden in one place of a Job can recur in its errors, logs and result. So can
-// those of the Jobs whose errors it has seen: its children, or the Job whose `onFailed` it is.
+// those of the Jobs whose errors it has seen, which `job-secrets.ts` finds.
 
-import { type Mask, maskFactory, secretFinder } from "../inspect/mask.ts";
-import { asField } from "../inspect/step-entries.ts";
-import { storedFacts, storedState, type WorkState } from "../model/job-state.ts";
-import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
+import { rulesOf, secretsIn } from "../inspect/hidden-fields.ts";
+import { type Mask, maskFactory } from "../inspect/mask.ts";
+import { excerptIn } from "../inspect/masked-search.ts";
+import { parseInPieces } from "../jobs/stored-json.ts";
+import { storedState, type WorkState } from "../model/job-state.ts";
+import { asField } from "../model/journal-entries.ts";
+import type { JobRecord } from "../model/records.ts";
 import type { Scrub } from "../model/values.ts";
 import type { Redactor } from "../runtime/context.ts";
-import { loadableBatches } from "../stores/batches.ts";
-import { isLargeEntry } from "../stores/job-data.ts";
+import { mapPaced, type Paced, runAtOnce, runPaced } from "../runtime/pacing.ts";
+import { isLargeEntry, type JobDataEntry } from "../stores/job-data.ts";
+import { LARGE_BYTES } from "../stores/listing.ts";
 import type { InternalStore } from "../stores/store.ts";
-import { beginningOf, largeStepReader } from "./large-steps.ts";
+import { type Data, dataOf, secretReader } from "./job-secrets.ts";
+import { beginningOf } from "./large-steps.ts";
 
-type JsonColumns = Pick<JobRecord, "spec" | "result" | "history">;
-
-/** The hidden values outside a Job's own row. */
+/** What is kept of a Job, so that its row needs no further look at its input or result. */
 interface Prepared {
-  readonly secrets: readonly string[];
-  /** False if the Job was prepared only for its errors. */
+  readonly mask: Mask;
+  /** The spec without the input. */
+  readonly spec: string;
+  /** By search text, and the empty one for the beginning of the input. */
+  readonly excerpts: Map<string, string | undefined>;
+  /** False if the mask is enough only for the Job's errors and input. */
   readonly isWhole: boolean;
 }
 
 export function createRedactor(fields: readonly string[], store: InternalStore): Redactor {
-  const maskFor = maskFactory(fields);
-  const secretsIn = secretFinder(fields);
-  const largeSecretsOf = largeStepReader(store, secretsIn);
+  const rules = rulesOf(fields);
+  const maskFor = maskFactory(rules);
+  const readSecrets = secretReader(store, rules);
   const prepared = new WeakMap<JobRecord, Prepared>();
-  const maskOf = (record: JobRecord): Mask =>
-    maskFor(dataOf(record), prepared.get(record)?.secrets);
-  const prepare = async (records: readonly JobRecord[], isWhole: boolean): Promise<void> => {
-    const secretsOf = await readSecrets(store, { secretsIn, largeSecretsOf }, { records, isWhole });
-    for (const record of records) prepared.set(record, { secrets: secretsOf(record), isWhole });
+  const originals = new WeakMap<JobRecord, JobRecord>();
+  const storedOf = (record: JobRecord): JobRecord => originals.get(record) ?? record;
+
+  function* prepareOne(
+    record: JobRecord,
+    others: readonly string[],
+    isWhole: boolean,
+  ): Paced<Prepared> {
+    const { input, spec, secrets }: Data = yield* dataOf(rules, record);
+    const mask = maskFor(secrets.concat(others));
+    const excerpts = new Map([["", yield* excerptIn(mask, input, "")]]);
+    const own: Prepared = { mask, spec: JSON.stringify(spec), excerpts, isWhole };
+    prepared.set(record, own);
+    return own;
+  }
+  const preparedOf = (record: JobRecord): Prepared =>
+    prepared.get(record) ?? runAtOnce(prepareOne(record, [], false));
+  const prepare: Redactor["prepare"] = async (given, shown) => {
+    const isWhole = shown === "results";
+    const records = given.map(storedOf);
+    const quoting = records.filter((job) => hasText(job) || (isWhole && job.result !== undefined));
+    await prepareAll(records, quoting, isWhole);
   };
+  /** A small Job that quotes nothing is left for later, because most of them are only counted. */
+  const prepareAll = async (
+    records: readonly JobRecord[],
+    quoting: readonly JobRecord[],
+    isWhole: boolean,
+  ): Promise<void> => {
+    const secrets = await readSecrets(quoting, isWhole);
+    for (const record of records.filter((job) => secrets.has(job) || isLarge(job)))
+      await runPaced(prepareOne(record, secrets.get(record) ?? [], isWhole));
+  };
+
   return {
-    prepare: (records, shown) =>
-      prepare(
-        records.filter((job) => hasText(job) || (shown === "results" && job.result !== undefined)),
-        shown === "results",
-      ),
-    job(record) {
-      const { isWhole = false } = prepared.get(record) ?? {};
-      let columns: JsonColumns | undefined;
-      const read = (): JsonColumns => {
-        columns ??= maskColumns(record, maskOf(record));
-        return columns;
-      };
-      return {
+    prepare,
+    row(given, search) {
+      const record = storedOf(given);
+      let history: string | undefined;
+      const row: JobRecord = {
         ...record,
+        result: undefined,
         get spec() {
-          return read().spec;
-        },
-        get result() {
-          return isWhole ? read().result : undefined;
+          return preparedOf(record).spec;
         },
         get history() {
-          return read().history;
+          if (!hasText(record)) return record.history;
+          history ??= maskHistory(record, preparedOf(record).mask.text, shownInRow(record, search));
+          return history;
         },
       };
+      originals.set(row, record);
+      return row;
     },
-    textOf: (record) => maskOf(record) as Scrub,
+    async whole(given) {
+      const record = storedOf(given);
+      if (!prepared.get(record)?.isWhole) await prepare([record], "results");
+      return runPaced(maskWhole(record, preparedOf(record).mask));
+    },
+    async excerpt(given, search) {
+      const record = storedOf(given);
+      const { mask, excerpts } = preparedOf(record);
+      if (!excerpts.has(search)) {
+        const { input } = (await runPaced(parseInPieces(record.spec))) as Pick<Data, "input">;
+        excerpts.set(search, await runPaced(excerptIn(mask, input, search)));
+      }
+      return excerpts.get(search);
+    },
+    storedOf,
+    textOf: (record) => (text) => preparedOf(storedOf(record)).mask.text(text),
     async entries(record, entries) {
-      if (entries.length > 0) await prepare([record], true);
-      const mask = maskOf(record);
-      const maskNamed = (name: string, value: unknown): unknown =>
-        Object.values(mask(asField(name, value)) as object)[0];
-      return entries.map((entry) => {
-        const stored = JSON.parse(entry.value);
-        if (entry.kind === "step" && isLargeEntry(entry)) {
-          const value = JSON.stringify({ value: maskNamed(entry.name, beginningOf(stored.value)) });
-          return { ...entry, name: mask(entry.name) as string, value };
-        }
-        for (const line of stored.lines ?? []) line.text = mask(line.text);
-        const tasks = maskTasks(stored.tasks, mask);
-        const value = JSON.stringify({
-          ...stored,
-          tasks,
-          value: maskNamed(entry.name, stored.value),
-        });
-        return { ...entry, name: mask(entry.name) as string, value };
-      });
+      if (entries.length > 0) await prepareAll([record], [record], true);
+      return mapPaced(entries, (entry) => runPaced(maskEntry(entry, preparedOf(record).mask)));
     },
     template(json) {
       const { input, ...template } = JSON.parse(json);
-      return JSON.stringify({ ...template, input: maskFor([input])(input) });
+      const mask = maskFor(runAtOnce(secretsIn(rules, input)));
+      return JSON.stringify({ ...template, input: runAtOnce(mask.copy(input)) });
     },
   };
 }
@@ -90,111 +118,62 @@ export function createRedactor(fields: readonly string[], store: InternalStore):
 /** Whether an attempt has left an error or the reason for a snooze. */
 const hasText = ({ history = "" }: JobRecord): boolean => /"(message|reason)":/.test(history);
 
-const dataOf = ({ spec, result = "{}" }: JobRecord): readonly unknown[] => [
-  JSON.parse(spec).input,
-  JSON.parse(result).value,
-];
+const isLarge = ({ spec, result = "" }: JobRecord): boolean =>
+  spec.length + result.length > LARGE_BYTES;
 
-function maskColumns(record: JobRecord, mask: Mask): JsonColumns {
-  const spec = JSON.parse(record.spec);
+/** Mesh tells some failures by their message, which is shorter than this. */
+const SHORT_MESSAGE = 200;
+
+/** Whether a row needs an attempt's message: it shows the last one, and a search reads others. */
+function shownInRow(record: JobRecord, search: string | undefined): (message: string) => boolean {
+  const last = storedState(record).tasks?.findLast(({ message }) => message)?.message;
+  return (message) =>
+    message === last ||
+    message.length < SHORT_MESSAGE ||
+    (search !== undefined && message.toLowerCase().includes(search));
+}
+
+function* maskWhole(record: JobRecord, mask: Mask): Paced<JobRecord> {
+  const spec = (yield* parseInPieces(record.spec)) as Pick<Data, "input">;
+  const input = yield* mask.copy(spec.input);
   const outcome = JSON.parse(record.result ?? "{}");
-  const result = { ...outcome, value: mask(outcome.value), error: mask(outcome.error) };
+  const [value, error] = [yield* mask.copy(outcome.value), yield* mask.copy(outcome.error)];
   return {
-    spec: JSON.stringify({ ...spec, input: mask(spec.input) }),
-    result: record.result && JSON.stringify(result),
-    history: hasText(record) ? maskHistory(record, mask) : record.history,
+    ...record,
+    spec: JSON.stringify({ ...spec, input }),
+    result: record.result && JSON.stringify({ ...outcome, value, error }),
+    history: hasText(record) ? maskHistory(record, mask.text) : record.history,
   };
 }
 
-function maskHistory(record: JobRecord, mask: Mask): string {
+function* maskEntry(entry: JobDataEntry, mask: Mask): Paced<JobDataEntry> {
+  const stored = JSON.parse(entry.value);
+  const isCut = entry.kind === "step" && isLargeEntry(entry);
+  const field = asField(entry.name, isCut ? beginningOf(stored.value) : stored.value);
+  const [value] = Object.values((yield* mask.copy(field)) as object);
+  for (const line of stored.lines ?? []) line.text = yield* mask.copy(line.text);
+  const shown = isCut ? { value } : { ...stored, tasks: maskTasks(stored.tasks, mask.text), value };
+  return { ...entry, name: mask.text(entry.name), value: JSON.stringify(shown) };
+}
+
+/** The message of an attempt that fails `isShown` becomes an ellipsis. */
+function maskHistory(
+  record: JobRecord,
+  scrub: Scrub,
+  isShown: (message: string) => boolean = () => true,
+): string {
   const { notes, ...state } = storedState(record);
   const snooze = state.job?.snooze;
-  const job = snooze
-    ? { ...state.job, snooze: { ...snooze, reason: mask(snooze.reason) } }
+  const job = snooze?.reason
+    ? { ...state.job, snooze: { ...snooze, reason: scrub(snooze.reason) } }
     : state.job;
   const doubt =
     notes?.doubt?.kind === "stepAfterFailure"
-      ? { ...notes.doubt, failed: mask(notes.doubt.failed), later: mask(notes.doubt.later) }
+      ? { ...notes.doubt, failed: scrub(notes.doubt.failed), later: scrub(notes.doubt.later) }
       : notes?.doubt;
-  return JSON.stringify({ ...notes, doubt, job, tasks: maskTasks(state.tasks, mask) });
+  const tasks = maskTasks(state.tasks, (message) => (isShown(message) ? scrub(message) : "…"));
+  return JSON.stringify({ ...notes, doubt, job, tasks });
 }
 
-const maskTasks = (tasks: WorkState["tasks"] | undefined, mask: Mask): unknown =>
-  tasks?.map((task) => ({ ...task, message: mask(task.message) }));
-
-/** The hidden values of one Job, and the Jobs whose errors it may quote. */
-interface Holder {
-  readonly secrets: readonly string[];
-  readonly quoted: readonly JobKey[];
-}
-
-interface Finders {
-  readonly secretsIn: ReturnType<typeof secretFinder>;
-  readonly largeSecretsOf: ReturnType<typeof largeStepReader>;
-}
-
-/** How many Jobs are in memory at a time. */
-const BATCH = 500;
-
-/** Reads the Jobs one generation at a time, so that the statements do not grow with a list. */
-async function readSecrets(
-  store: InternalStore,
-  { secretsIn, largeSecretsOf }: Finders,
-  { records, isWhole }: { readonly records: readonly JobRecord[]; readonly isWhole: boolean },
-): Promise<(job: JobKey) => readonly string[]> {
-  const holders = new Map<string, Holder>();
-  const read = async (jobs: readonly JobRecord[], isShown: boolean): Promise<JobKey[]> => {
-    if (jobs.length === 0) return [];
-    const values = Map.groupBy(await store.jobData.values(jobs), keyText);
-    const valuesOf = (job: JobKey) => values.get(keyText(job)) ?? [];
-    const inLargeSteps = new Map<JobRecord, readonly string[]>();
-    for (const job of jobs) inLargeSteps.set(job, await largeSecretsOf(job, valuesOf(job)));
-    const parents = jobs.filter(
-      (job) =>
-        valuesOf(job).some(({ value }) => value?.startsWith('{"value":{"call":')) &&
-        ((isShown && isWhole) || !namesEachChild(job)),
-    );
-    const failed = parents.length === 0 ? [] : await store.jobData.failedChildren(parents);
-    const children = Map.groupBy(failed, ({ namespace, parentId: id }) =>
-      keyText({ namespace, id }),
-    );
-    return jobs.flatMap((job) => {
-      const own = valuesOf(job).map(({ name, value }) =>
-        asField(name, JSON.parse(value ?? "{}").value),
-      );
-      const secrets = secretsIn([...dataOf(job), ...own]).concat(inLargeSteps.get(job) ?? []);
-      const quoted = [...namedJobs(job), ...(children.get(keyText(job)) ?? [])];
-      holders.set(keyText(job), { secrets, quoted });
-      return quoted;
-    });
-  };
-  for (let keys = await read(records, true); keys.length > 0;) {
-    const unread = [...byKeyText(keys).values()].filter((key) => !holders.has(keyText(key)));
-    keys = [];
-    for (const batch of await loadableBatches(store, unread, BATCH))
-      keys = keys.concat(await read(await store.loadJobs(batch), false));
-  }
-  return (job) => {
-    const reached = new Set([holders.get(keyText(job))]);
-    for (const holder of reached)
-      for (const key of holder?.quoted ?? []) reached.add(holders.get(keyText(key)));
-    return [...reached].flatMap((holder) => holder?.secrets ?? []);
-  };
-}
-
-const messagesOf = (job: JobRecord): readonly string[] =>
-  storedState(job).tasks?.flatMap(({ message }) => message ?? []) ?? [];
-
-/** A handler that catches the errors of its children can quote any of them without its id. */
-const namesEachChild = (job: JobRecord): boolean =>
-  storedState(job).job?.snooze?.reason === undefined &&
-  messagesOf(job).every((message) => message.startsWith("ChildFailedError: "));
-
-/** A child that an error names may have been retried, so that it is no longer among the failed. */
-function namedJobs(job: JobRecord): readonly JobKey[] {
-  const children = messagesOf(job).flatMap((message) =>
-    Array.from(message.matchAll(/: the child (.+?) \(jobs\[/g), ([, id = ""]) => id),
-  );
-  const reported = storedFacts(job).failure?.id;
-  return children.concat(reported ?? []).map((id) => ({ namespace: job.namespace, id }));
-}
+const maskTasks = (tasks: WorkState["tasks"] | undefined, scrub: Scrub): unknown =>
+  tasks?.map((task) => ({ ...task, message: task.message && scrub(task.message) }));

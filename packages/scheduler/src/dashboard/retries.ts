@@ -1,12 +1,13 @@
 import type { RetryGroup, RetryGroups } from "@mesh/views";
+import { shownErrorOf } from "../inspect/filter.ts";
 import { isoText } from "../inspect/job-page.ts";
-import { lastErrorOf } from "../jobs/error-pattern.ts";
 import { sumOf } from "../model/collections.ts";
 import { storedState } from "../model/job-state.ts";
 import { delayOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import { fairShare } from "../monitor/census.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { mapPaced } from "../runtime/pacing.ts";
 import { isCutBySize } from "../stores/listing.ts";
 import type { MonitorStore } from "../stores/monitor.ts";
 import { MAX_GROUPS } from "./list-page.ts";
@@ -44,12 +45,13 @@ export async function readRetryGroups(
     samples.flatMap(({ records }) => records),
     "errors",
   );
-  const groups = samples.flatMap(({ work, count, window, records, isCut }) => {
+  const byHandler = await mapPaced(samples, async ({ work, count, window, records, isCut }) => {
     const countIsExact = !isCut && count < window;
-    return groupsOf(runtime, records).map(
+    return (await groupsOf(runtime, records)).map(
       (group): RetryGroup => ({ work, ...group, countIsExact }),
     );
   });
+  const groups = byHandler.flat();
   groups.sort((a, b) => b.count - a.count || (a.work + a.error < b.work + b.error ? -1 : 1));
   return {
     groups: groups.slice(0, MAX_GROUPS),
@@ -82,22 +84,21 @@ async function readSamples(
   return [...first.filter(({ isCut }) => !isCut), ...(await read(cut, larger))];
 }
 
-function groupsOf(
+async function groupsOf(
   { store, redactor }: Runtime,
   records: readonly JobRecord[],
-): readonly Omit<RetryGroup, "work" | "countIsExact">[] {
+): Promise<readonly Omit<RetryGroup, "work" | "countIsExact">[]> {
   const now = store.now();
-  const retries = records
-    .flatMap((record) => {
-      const state = storedState(record);
-      if (delayOf(record, state) !== "backoff") return [];
-      return {
-        error: lastErrorOf(state, record.spec, redactor?.textOf(record)),
-        failedAt: state.tasks?.findLast(({ finishedAt }) => finishedAt)?.finishedAt ?? now,
-        dueAt: record.dueAt ?? now,
-      };
-    })
-    .sort((a, b) => b.failedAt - a.failedAt || a.dueAt - b.dueAt);
+  const found = await mapPaced(records, (record) => {
+    const state = storedState(record);
+    if (delayOf(record, state) !== "backoff") return [];
+    return {
+      error: shownErrorOf(record, redactor),
+      failedAt: state.tasks?.findLast(({ finishedAt }) => finishedAt)?.finishedAt ?? now,
+      dueAt: record.dueAt ?? now,
+    };
+  });
+  const retries = found.flat().sort((a, b) => b.failedAt - a.failedAt || a.dueAt - b.dueAt);
   return Array.from(
     Map.groupBy(retries, ({ error }) => error.pattern),
     ([error, own]) => {

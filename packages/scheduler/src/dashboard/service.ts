@@ -3,10 +3,11 @@ import { flowCalls } from "../api/flow.ts";
 import { manageCalls } from "../api/jobs.ts";
 import { queueCalls } from "../api/queues.ts";
 import { scheduleCalls } from "../api/schedules.ts";
+import { withoutShown } from "../inspect/hidden-fields.ts";
 import { PLAIN } from "../inspect/job-page.ts";
-import { withoutShown } from "../inspect/mask.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import type { Redactor, Runtime } from "../runtime/context.ts";
+import { mapPaced } from "../runtime/pacing.ts";
 import { REDACT_SETTING } from "../stores/settings.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { type PageHandler, pageHandler } from "./handler.ts";
@@ -80,28 +81,31 @@ function redactedRuntimes(runtime: Runtime, fields: readonly string[]): Redacted
   return { fields, writer, reader: { ...writer, store: redactedStore(runtime.store, redactor) } };
 }
 
-/** `manage.scan` is left out: its callers discard most Jobs, and redact only the rest. */
+/**
+ * A store whose Jobs are `redactor.row`s, so a view that shows more asks for `redactor.whole`.
+ * `manage.scan` is left out: its callers discard most Jobs, and redact only the rest.
+ */
 export function redactedStore(store: InternalStore, redactor: Redactor): InternalStore {
   const { jobData, mailbox } = store;
   const read: InternalStore["jobData"]["read"] = async (job, kind) => {
     const [stored] = await store.loadJobs([job]);
     return stored ? redactor.entries(stored, await jobData.read(stored, kind)) : [];
   };
-  const redactAll = (shown: "errors" | "results") => async (records: readonly JobRecord[]) => {
-    await redactor.prepare(records, shown);
-    return records.map(redactor.job);
+  const redactAll = async (records: readonly JobRecord[]) => {
+    await redactor.prepare(records, "errors");
+    return records.map((record) => redactor.row(record));
   };
   return {
     ...store,
-    loadJobs: (keys) => store.loadJobs(keys).then(redactAll("results")),
-    listJobs: (filter) => store.listJobs(filter).then(redactAll("errors")),
+    loadJobs: (keys) => store.loadJobs(keys).then(redactAll),
+    listJobs: (filter) => store.listJobs(filter).then(redactAll),
     async listRuns(filter) {
       const runs = await store.listRuns(filter);
       await redactor.prepare(
         runs.flatMap(({ job }) => job ?? []),
         "errors",
       );
-      return runs.map((run) => ({ ...run, job: run.job && redactor.job(run.job) }));
+      return runs.map((run) => ({ ...run, job: run.job && redactor.row(run.job) }));
     },
     listSchedules: async (filter) =>
       (await store.listSchedules(filter)).map((one) => ({
@@ -116,7 +120,10 @@ export function redactedStore(store: InternalStore, redactor: Redactor): Interna
           jobs.map(({ record }) => record),
           "results",
         );
-        return jobs.map((job) => ({ ...job, record: redactor.job(job.record) }));
+        return mapPaced(jobs, async (job) => ({
+          ...job,
+          record: await redactor.whole(job.record),
+        }));
       },
     },
     jobData: {

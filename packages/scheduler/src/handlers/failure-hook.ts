@@ -1,5 +1,6 @@
 import { PermanentError } from "../errors/errors.ts";
 import { errorFrom } from "../errors/stored-error.ts";
+import { readQuoted } from "../jobs/quoted-data.ts";
 import { isContract } from "../model/contract.ts";
 import { hookNameOf } from "../model/failure-hook.ts";
 import type { WorkDefinition } from "../model/handler.ts";
@@ -11,7 +12,9 @@ import type {
 } from "../model/handler-context.ts";
 import { factsOf } from "../model/job-state.ts";
 import { executionOf } from "./context.ts";
+import { duringOutage } from "./execution/outage.ts";
 import { hookEnqueueCalls } from "./hook-enqueue.ts";
+import { saveQuoted } from "./steps/journal.ts";
 
 /**
  * The handlers by name, without contracts. Adds `NAME.onFailed` for each handler with that hook.
@@ -26,13 +29,17 @@ export function withFailureHooks(work: WorkByName): readonly (readonly [string, 
 }
 
 function hookHandler(work: string, definition: WorkDefinition): AnyHandler {
-  return (context: HandlerContext): unknown => {
+  return async (context: HandlerContext): Promise<unknown> => {
     const { input, namespace, signal, idempotencyKey } = context;
-    const report = factsOf(executionOf(context).record).failure;
+    const execution = executionOf(context);
+    const report = factsOf(execution.record).failure;
     if (report === undefined) {
       throw new PermanentError(`${hookNameOf(work)} cannot be enqueued: enqueue ${work} instead`);
     }
     const { id, attempts, reason, exitCode } = report;
+    const received = [{ namespace, id, text: report.error }];
+    const read = () => readQuoted(execution.runtime.store, received);
+    await saveQuoted(execution, (await duringOutage(execution, read)).quoted);
     const error = Object.assign(
       errorFrom(report.error),
       exitCode === undefined ? {} : { exitCode },

@@ -9,16 +9,18 @@ import {
   withoutFrames,
 } from "@mesh/views";
 import { typeError } from "../errors/errors.ts";
-import { lastErrorOf } from "../jobs/error-pattern.ts";
+import { type ErrorSummary, lastErrorOf } from "../jobs/error-pattern.ts";
 import { earliest } from "../model/collections.ts";
 import type { When } from "../model/enqueued-job.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
+import { DEFAULT_INPUT_BYTES } from "../model/input.ts";
 import { factsOf, storedState } from "../model/job-state.ts";
 import { isRetrying, queuedStateOf } from "../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import type { WorkSpec } from "../model/spec.ts";
-import type { Runtime } from "../runtime/context.ts";
-import { type JobPosition, type JobScan, matchesOptional } from "../stores/listing.ts";
+import type { Redactor, Runtime } from "../runtime/context.ts";
+import { mapPaced } from "../runtime/pacing.ts";
+import { type JobPosition, type JobScan, matchesOptional, oversizeOf } from "../stores/listing.ts";
 import {
   anyValue,
   check,
@@ -28,6 +30,7 @@ import {
   satisfying,
 } from "../validation/input.ts";
 import { checkOrder, optionalInstantOf } from "../validation/instants.ts";
+import { hintOf, indexInJson, mayContain } from "./masked-search.ts";
 import { summaryOf } from "./views.ts";
 
 /** Selects the Jobs that match every given field. */
@@ -92,7 +95,7 @@ export interface ResolvedFilter extends DashboardFilter {
 /** A filter, split into the conditions that a store's indexes cover and a test for the rest. */
 export interface Selection {
   readonly scan: Omit<JobScan, "order" | "after" | "limit">;
-  readonly matches: (record: JobRecord) => boolean;
+  readonly select: (records: readonly JobRecord[]) => Promise<readonly JobRecord[]>;
 }
 
 const textUpTo = (maxLength: number): Check =>
@@ -218,12 +221,8 @@ export function selectionOf({ store, redactor }: Runtime, filter: ResolvedFilter
   const isInSpan = (at: Instant): boolean => at >= (since ?? at) && at <= (until ?? at);
   const hasText = (record: JobRecord): boolean =>
     search === undefined || contains(record, search, filter);
-  // Redacting is slower than searching, so it comes second.
-  const showsText = (record: JobRecord): boolean =>
-    search === undefined || (hasText(record) && (!redactor || hasText(redactor.job(record))));
   const hasError = (record: JobRecord): boolean =>
-    error === undefined ||
-    lastErrorOf(storedState(record), record.spec, redactor?.textOf(record)).pattern === error;
+    error === undefined || shownErrorOf(record, redactor).pattern === error;
   const stateOf = (record: JobRecord): string =>
     filter.woken?.has(keyText(record)) ? "due" : queuedStateOf(record, now);
   const isWaiting = (record: JobRecord): boolean => {
@@ -238,6 +237,20 @@ export function selectionOf({ store, redactor }: Runtime, filter: ResolvedFilter
   const optional = { parent, works, due: isDue === undefined ? undefined : { isDue, at: now } };
   const createdSince = usesFailureTime ? undefined : since;
   const oldestOpenAt = earliest(Array.from(open?.values() ?? [], (job) => job.createdAt)) ?? now;
+  const matches = (record: JobRecord): boolean =>
+    matchesOptional(record, optional) &&
+    (open?.has(keyText(record)) ?? true) &&
+    (unique === undefined || factsOf(record).unique === unique) &&
+    (!usesFailureTime || isInSpan(storedState(record).job?.completedAt ?? record.createdAt)) &&
+    (asOf === undefined || hadStatusAt(record, asOf)) &&
+    (waiting === undefined || isWaiting(record));
+  const showsText = async (shown: Redactor, record: JobRecord): Promise<boolean> => {
+    if (search === undefined) return true;
+    // Redacting is slower than searching, so it comes second, unless the search would block.
+    if (oversizeOf(record) > 0 ? !mayContain(record, searchHint) : !hasText(record)) return false;
+    if (contains(shown.row(record, hintOf(search) ?? ""), search, filter)) return true;
+    return (await shown.excerpt(record, search)) !== undefined;
+  };
   return {
     scan: {
       ...optional,
@@ -250,29 +263,30 @@ export function selectionOf({ store, redactor }: Runtime, filter: ResolvedFilter
       createdUntil: asOf === undefined ? until : Math.min(asOf, until ?? asOf),
       hint: searchHint ?? WAITING_HINTS[waiting ?? ""],
     },
-    matches: (record) =>
-      matchesOptional(record, optional) &&
-      (open?.has(keyText(record)) ?? true) &&
-      (unique === undefined || factsOf(record).unique === unique) &&
-      (!usesFailureTime || isInSpan(storedState(record).job?.completedAt ?? record.createdAt)) &&
-      (asOf === undefined || hadStatusAt(record, asOf)) &&
-      (waiting === undefined || isWaiting(record)) &&
-      showsText(record) &&
-      hasError(record),
+    async select(records) {
+      const candidates = records.filter(matches);
+      if (redactor === undefined) return candidates.filter((job) => hasText(job) && hasError(job));
+      if ((search ?? error) === undefined) return candidates;
+      const verdicts = await mapPaced(
+        candidates,
+        async (job) => (await showsText(redactor, job)) && hasError(job),
+      );
+      return candidates.filter((_, index) => verdicts[index]);
+    },
   };
+}
+
+/** The Job's last error, redacted. Its stored input tells the data in the message from the words. */
+export function shownErrorOf(record: JobRecord, redactor: Redactor | undefined): ErrorSummary {
+  const stored = redactor?.storedOf(record) ?? record;
+  const spec = stored.spec.slice(0, DEFAULT_INPUT_BYTES);
+  return lastErrorOf(storedState(stored), spec, redactor?.textOf(stored));
 }
 
 /** Reads a search as `namespace/id`, which is how a row shows a Job of another namespace. */
 export function parseQualifiedId(search: string): JobKey | undefined {
   const [, namespace, id] = /^([a-z\d-]*)\/(.*)$/s.exec(search) ?? [];
   return namespace === undefined || id === undefined ? undefined : { namespace, id };
-}
-
-/** The longest part that JSON does not escape and that every database lowercases alike. */
-function hintOf(search: string): string | undefined {
-  // After a key, PostgreSQL writes a space that JavaScript does not.
-  const parts = search.replace(/": ?/g, '"').match(/[\w .:@/-]+/g) ?? [];
-  return parts.sort((a, b) => b.length - a.length)[0]?.toLowerCase();
 }
 
 function contains(
@@ -292,13 +306,6 @@ function contains(
     return false;
   if (!searchesRow) return true;
   return record.status !== "succeeded" && has(summarizeError(summaryOf(record).explanation));
-}
-
-/** Where a lower-case search matches. It may be copied from indented JSON, or need escaping. */
-export function indexInJson(json: string, search: string): number | undefined {
-  const lowered = json.toLowerCase();
-  const spellings = [search, search.replaceAll('": ', '":'), JSON.stringify(search).slice(1, -1)];
-  return spellings.map((text) => lowered.indexOf(text)).find((index) => index >= 0);
 }
 
 export function formatCursor({ createdAt, namespace, id }: JobPosition): string {

@@ -124,7 +124,7 @@ export async function jobPage(
   naming: Naming,
   key: JobKey,
 ): Promise<JobPage | undefined> {
-  const [record] = await runtime.store.loadJobs([key]);
+  const record = await loadWhole(runtime, key);
   if (record === undefined) return undefined;
   const nodeHoldupOf = await readNodeHoldups(naming, [record], runtime.store.now());
   const page = { ...(await pageOfJob(runtime, naming, record)), ...nodeHoldupOf(record) };
@@ -135,7 +135,7 @@ export async function jobPage(
 /** A Job's details with what its handler has reported, and why it waits. */
 export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<QueueJobPage> {
   const { store } = runtime;
-  const [stored] = await store.loadJobs([key]);
+  const stored = await loadWhole(runtime, key);
   if (stored === undefined) throw unknownJob(key);
   const [record = stored] = await asWoken(store, [stored]);
   const entries = await store.jobData.read(record);
@@ -178,6 +178,14 @@ export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<Queue
       blockedBy: await linksTo(store, key.namespace, wait.blockedBy),
     },
   };
+}
+
+async function loadWhole(
+  { store, redactor }: Runtime,
+  key: JobKey,
+): Promise<JobRecord | undefined> {
+  const [record] = await store.loadJobs([key]);
+  return record && redactor ? redactor.whole(record) : record;
 }
 
 async function countChildren(

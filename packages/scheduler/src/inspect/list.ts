@@ -6,6 +6,7 @@ import { flowColumns } from "../model/flow-keys.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { parseStoredValue } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { mapPaced } from "../runtime/pacing.ts";
 import {
   isCutBySize,
   isInScan,
@@ -78,7 +79,7 @@ export async function listJobs(runtime: Runtime, query: JobsQuery): Promise<Jobs
   const items: JobsPage["items"][number][] = [];
   // Each record is released once it is parsed, so that the page is not in memory twice.
   for (let record = records.shift(); record !== undefined; record = records.shift()) {
-    const job = listedJob(runtime.redactor?.job(record) ?? record);
+    const job = listedJob(runtime.redactor ? await runtime.redactor.whole(record) : record);
     const stored = progress?.get(keyText(record));
     items.push(stored === undefined ? job : { ...job, progress: parseStoredValue(stored) });
   }
@@ -182,14 +183,14 @@ export async function findJobs(
 }
 
 /** The same selection, for which the store skips the Jobs that lack the filter's unique key. */
-const withKey = ({ scan, matches }: Selection, filter: JobsFilter): Selection => ({
+const withKey = ({ scan, select }: Selection, filter: JobsFilter): Selection => ({
   scan: { ...scan, uniqueKey: uniqueKeyOf(filter) },
-  matches,
+  select,
 });
 
-const finishedOf = ({ scan, matches }: Selection): Selection => ({
+const finishedOf = ({ scan, select }: Selection): Selection => ({
   scan,
-  matches: (job) => isTerminalJob(job.status as JobStatus) && matches(job),
+  select: (jobs) => select(jobs.filter((job) => isTerminalJob(job.status as JobStatus))),
 });
 
 const uniqueKeyOf = (filter: JobsFilter): string =>
@@ -199,7 +200,7 @@ const uniqueKeyOf = (filter: JobsFilter): string =>
 async function findHolders(
   { store, redactor }: Runtime,
   filter: JobsFilter,
-  { scan, matches }: Selection,
+  { scan, select }: Selection,
 ): Promise<readonly JobRecord[]> {
   const namespace = namespaceOf(filter);
   const uniqueKey = uniqueKeyOf(filter);
@@ -208,9 +209,8 @@ async function findHolders(
   if (keys.length === 0) return [];
   const found = await store.flow.findByKey(keys);
   await redactor?.prepare(found, "errors");
-  return found
-    .filter((job) => isInScan(job, scan) && matches(job))
-    .sort((a, b) => b.createdAt - a.createdAt);
+  const holders = await select(found.filter((job) => isInScan(job, scan)));
+  return holders.toSorted((a, b) => b.createdAt - a.createdAt);
 }
 
 /** A position from which a scan in descending order reads every Job. */
@@ -219,7 +219,7 @@ const BEFORE_NEWEST: JobPosition = { createdAt: Date.UTC(9999, 0), namespace: "z
 async function scanJobs(
   runtime: Runtime,
   { cursor, limit, search, error }: FindQuery,
-  { scan, matches }: Selection,
+  { scan, select }: Selection,
   { maxJobs, ...bounds }: FindOptions,
 ): Promise<FoundJobs> {
   const found: JobRecord[] = [];
@@ -240,7 +240,7 @@ async function scanJobs(
     const query = { ...scan, order: "desc", ...bounds, after, limit: size } as const;
     let [count, bytes] = [0, 0];
     for await (const { records, next } of scanInParts(read, query)) {
-      found.push(...records.filter(matches));
+      found.push(...(await select(records)));
       count += records.length;
       bytes += sumOf(records, lengthOf);
       after = found.length > limit ? (found[limit - 1] ?? BEFORE_NEWEST) : next;
@@ -317,7 +317,7 @@ export async function jobRows(
   ]);
   const all = [...byKeyText([...active, ...newest]).values()];
   const nodeHoldupOf = await readNodeHoldups(naming, all, store.now());
-  return all.map((job) => ({ ...jobRow(job, naming, store.now()), ...nodeHoldupOf(job) }));
+  return mapPaced(all, (job) => ({ ...jobRow(job, naming, store.now()), ...nodeHoldupOf(job) }));
 }
 
 /** A Job that a newer release wrote must not hide the rest of its page. */

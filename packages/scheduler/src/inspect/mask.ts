@@ -1,147 +1,167 @@
-// Masks credentials and the fields of the `redact` option in data, and their values in free text.
+// Masks the hidden fields of data, and their values and other credentials in free text. The masked
+// JSON comes in pieces, so a reader that needs only its beginning, or a first match, stops early.
 
 import { knownValueFinder, maskRanges } from "@mesh/input";
-import { isCredential, REDACTED as MASK, withoutCredentials } from "../errors/credentials.ts";
+import { REDACTED as MASK, withoutCredentials } from "../errors/credentials.ts";
+import { SECRET_LENGTHS } from "../jobs/quoted-data.ts";
+import { embeddedJson, parseInPieces } from "../jobs/stored-json.ts";
 import type { Scrub } from "../model/values.ts";
+import { type Paced, runAtOnce } from "../runtime/pacing.ts";
+import { type FieldRules, MAX_DEPTH } from "./hidden-fields.ts";
 
-/** Returns a copy of a JSON value without hidden fields and their values. */
-export type Mask = (value: unknown) => unknown;
+export interface Mask {
+  /**
+   * The JSON of a masked copy of a JSON value. With `isNeeded`, the middle of a long string that
+   * fails this test is left out.
+   */
+  pieces(value: unknown, isNeeded?: (text: string) => boolean): Iterable<string>;
+  copy(value: unknown): Paced<unknown>;
+  text: Scrub;
+}
 
-/** Anything deeper is masked, so that no value overflows the stack. */
-const MAX_DEPTH = 64;
+const MASK_JSON = JSON.stringify(MASK);
 
-/**
- * Returns a function that makes a `Mask` which knows the values hidden in its `sources`, and other
- * `secrets`. A field is a name or the dotted end of a path, and is shown if it starts with `!`.
- * Letter case and array indexes do not count.
- */
-export function maskFactory(
-  fields: readonly string[],
-): (sources: readonly unknown[], secrets?: readonly string[]) => Mask {
-  const { hiddenPaths, isHidden, isShown } = rulesOf(fields);
-  const secretsIn = secretFinder(fields);
-  const withoutAssignments = assignmentScrubber(hiddenPaths);
-
-  const copy = (scrub: Scrub, value: unknown, path: string, depth: number): unknown => {
-    if (depth > MAX_DEPTH) return MASK;
-    if (typeof value === "number") return scrub(String(value)) === MASK ? MASK : value;
-    if (typeof value === "string") {
-      const parsed = embeddedJson(value);
-      const json = parsed && JSON.stringify(copy(scrub, parsed, path, depth + 1));
-      if (json?.includes(MASK)) return json;
-      return isShown(path) || parsed ? scrub(value) : withoutCredentials(scrub(value), MASK);
+/** Returns a function that makes a `Mask` which also hides these values, wherever they occur. */
+export function maskFactory(rules: FieldRules): (secrets: readonly string[]) => Mask {
+  const withoutAssignments = assignmentScrubber(rules.hiddenPaths);
+  return (secrets) => {
+    const find = knownValueFinder(secrets, SECRET_LENGTHS);
+    const scrub: Scrub = (text) => withoutAssignments(maskRanges(text, find(text), MASK));
+    const scrubAll: Scrub = (text) => withoutCredentials(scrub(text), MASK);
+    const pieces: Mask["pieces"] = (value, isNeeded = () => true) =>
+      jsonPieces({ rules, scrub, scrubAll, isNeeded }, value, "", 0);
+    function* copy(value: unknown): Paced<unknown> {
+      if (value === undefined) return undefined;
+      let json = "";
+      for (const piece of pieces(value)) {
+        json += piece;
+        yield;
+      }
+      return yield* parseInPieces(json);
     }
-    if (typeof value !== "object" || value === null) return value;
-    if (Array.isArray(value)) return value.map((item) => copy(scrub, item, path, depth + 1));
-    return Object.fromEntries(
-      Object.entries(value).map(([name, item]) => [
-        withoutCredentials(scrub(name), MASK),
-        isHidden(value, name, path) ? MASK : copy(scrub, item, pathTo(path, name), depth + 1),
-      ]),
-    );
-  };
-
-  return (sources, secrets = []) => {
-    const withoutValues = valueScrubber(new Set([...secretsIn(sources), ...secrets]));
-    return (value) => copy((text) => withoutAssignments(withoutValues(text)), value, "", 0);
+    return { pieces, copy, text: (text) => runAtOnce(copy(text)) as string };
   };
 }
 
-/** Returns a function that lists the strings and numbers in the hidden fields of a JSON value. */
-export function secretFinder(fields: readonly string[]): (value: unknown) => readonly string[] {
-  const { isHidden } = rulesOf(fields);
-  /** `path` is undefined inside a hidden field. */
-  const collect = (
-    found: Set<string>,
-    value: unknown,
-    path: string | undefined,
-    depth: number,
-  ): void => {
-    const inner = embeddedJson(value) ?? value;
-    if (path === undefined && (typeof value === "string" || typeof value === "number")) {
-      found.add(String(value));
-      // An error can quote the token of a header without its scheme.
-      found.add(String(value).replace(/^(Bearer|Basic) /i, ""));
+interface Masking {
+  readonly rules: FieldRules;
+  /** Masks known values, and what is assigned to a field of `redact`. */
+  readonly scrub: Scrub;
+  /** Also masks what looks like a credential. */
+  readonly scrubAll: Scrub;
+  readonly isNeeded: (text: string) => boolean;
+}
+
+function* jsonPieces(
+  masking: Masking,
+  value: unknown,
+  path: string,
+  depth: number,
+): Generator<string, void> {
+  const { rules, scrub, scrubAll } = masking;
+  if (depth > MAX_DEPTH || (typeof value === "number" && scrub(String(value)) === MASK)) {
+    yield MASK_JSON;
+  } else if (typeof value === "string") {
+    yield '"';
+    for (const piece of stringPieces(masking, value, path, depth))
+      yield JSON.stringify(piece).slice(1, -1);
+    yield '"';
+  } else if (typeof value !== "object" || value === null) {
+    yield JSON.stringify(value) ?? "null";
+  } else if (Array.isArray(value)) {
+    yield "[";
+    for (const [index, item] of value.entries()) {
+      if (index > 0) yield ",";
+      yield* jsonPieces(masking, item, path, depth + 1);
     }
-    if (typeof inner !== "object" || inner === null || depth > MAX_DEPTH) return;
-    if (Array.isArray(inner)) {
-      for (const item of inner) collect(found, item, path, depth + 1);
-      return;
+    yield "]";
+  } else {
+    yield "{";
+    let comma = "";
+    for (const name of Object.keys(value)) {
+      const item = Reflect.get(value, name);
+      if (item === undefined) continue;
+      yield `${comma}${JSON.stringify(scrubAll(name))}:`;
+      if (rules.isHidden(value, name, path)) yield MASK_JSON;
+      else yield* jsonPieces(masking, item, rules.pathTo(path, name), depth + 1);
+      comma = ",";
     }
-    for (const [name, item] of Object.entries(inner)) {
-      const isInside = path === undefined || isHidden(inner, name, path);
-      collect(found, item, isInside ? undefined : pathTo(path, name), depth + 1);
-    }
-  };
-  return (value) => {
-    const found = new Set<string>();
-    collect(found, value, "", 0);
-    return [...found];
-  };
-}
-
-/** The hidden `fields` that no entry of `redact` shows with `!`. */
-export function withoutShown(
-  fields: readonly string[],
-  redact: readonly string[],
-): readonly string[] {
-  const isShown = shownMatcher(redact);
-  return fields.filter((field) => !isShown(pathTo("", field)));
-}
-
-const shownMatcher = (fields: readonly string[]): ((path: string) => boolean) =>
-  matcherOf(pathsOf(fields.flatMap((field) => /^!(.*)/s.exec(field)?.[1] ?? [])));
-
-function rulesOf(fields: readonly string[]) {
-  const hiddenPaths = pathsOf(fields.filter((field) => !field.startsWith("!")));
-  const isListed = matcherOf(hiddenPaths);
-  const isShown = shownMatcher(fields);
-  /** `path` is that of the parent. */
-  const isHidden = (parent: object, name: string, path: string): boolean => {
-    const own = pathTo(path, name);
-    if (isListed(own)) return true;
-    return !isShown(own) && isCredential(labelOf(parent, name), Reflect.get(parent, name));
-  };
-  return { hiddenPaths, isHidden, isShown };
-}
-
-/** In a list of variables or headers, a `value` has its name beside it. */
-function labelOf(
-  parent: { readonly name?: unknown; readonly key?: unknown },
-  field: string,
-): string {
-  const label = field === "value" ? (parent.name ?? parent.key) : field;
-  return typeof label === "string" ? label : field;
-}
-
-/** `input.password` may be meant from the Job's root, and must not silently hide nothing. */
-const pathsOf = (fields: readonly string[]): readonly string[] => [
-  ...new Set(
-    fields.flatMap((field) => [field, field.replace(/^(?:input|result|progress)\./i, "")]),
-  ),
-];
-
-function matcherOf(paths: readonly string[]): (path: string) => boolean {
-  const endings = paths.map((path) => `.${path.toLowerCase()}`);
-  return (path) => endings.some((ending) => path.endsWith(ending));
-}
-
-const pathTo = (path: string, name: string): string => `${path}.${name.toLowerCase()}`;
-
-/** The object or array that a string holds, such as the body of a webhook. */
-function embeddedJson(value: unknown): object | undefined {
-  if (typeof value !== "string" || !/^[\s[]*\{\s*"/.test(value)) return undefined;
-  try {
-    return JSON.parse(value);
-  } catch {
-    return undefined;
+    yield "}";
   }
 }
 
-/** Masks the values, in any of their spellings, and when truncated. */
-function valueScrubber(values: ReadonlySet<string>): Scrub {
-  const find = knownValueFinder(values, { minLength: 3, minPartLength: 6 });
-  return (text) => maskRanges(text, find(text), MASK);
+function* stringPieces(
+  masking: Masking,
+  text: string,
+  path: string,
+  depth: number,
+): Generator<string, void> {
+  const parsed = embeddedJson(text);
+  if (parsed !== undefined) {
+    const all = jsonPieces({ ...masking, isNeeded: () => true }, parsed, path, depth + 1);
+    // Other JSON, such as indented, keeps its form unless something in it is hidden.
+    if (isCompact(text, parsed) || (yield* hasMask(all)))
+      return yield* jsonPieces(masking, parsed, path, depth + 1);
+  }
+  const scrub = parsed || masking.rules.isShown(path) ? masking.scrub : masking.scrubAll;
+  if (text.length <= 2 * CONTEXT) return yield scrub(text);
+  const isNeeded = masking.isNeeded(text);
+  for (const piece of textPieces(text, scrub)) {
+    yield piece;
+    if (!isNeeded && piece !== "") return yield "…";
+  }
+}
+
+function isCompact(text: string, parsed: object): boolean {
+  try {
+    return JSON.stringify(parsed) === text;
+  } catch {
+    // The JSON is nested too deeply for the stack.
+    return false;
+  }
+}
+
+/** Yields only empty pieces, as chances of an interruption. */
+function* hasMask(pieces: Iterable<string>): Generator<string, boolean> {
+  for (const piece of pieces) {
+    if (piece.includes(MASK)) return true;
+    yield "";
+  }
+  return false;
+}
+
+/** How much of the text after a cut shows whether a secret straddles it. */
+const CONTEXT = 1_024;
+/** The first piece is enough for a preview, and each further one has twice the length. */
+const PIECE_LENGTH = { min: 256, max: 32_768 };
+/** The cuts that are tried in a piece, as distances from its end. */
+const CUTS = [0, 7, 19, 37, 61, 89];
+/** A URL's password is recognized by the `@` after it, so the context ends with a whole word. */
+const REST_OF_WORD = /[^\s"]{0,10000}/y;
+
+/** The scrubbed text in pieces. It is cut only where what follows is scrubbed alike on its own. */
+function* textPieces(text: string, scrub: Scrub): Generator<string, void> {
+  let start = 0;
+  for (let length = PIECE_LENGTH.min; ; length *= 2) {
+    REST_OF_WORD.lastIndex = start + length + CONTEXT;
+    const end = REST_OF_WORD.test(text) ? REST_OF_WORD.lastIndex : text.length;
+    if (end === text.length) return yield scrub(text.slice(start));
+    // The ellipsis marks a value as cut off, so that its beginning is masked.
+    const scrubFrom = (from: number): string => scrub(`${text.slice(from, end)}…`);
+    const whole = scrubFrom(start);
+    let piece = "";
+    for (const distance of CUTS) {
+      const cut = start + length - distance;
+      if (/[\udc00-\udfff]/.test(text.charAt(cut))) continue;
+      const rest = scrubFrom(cut);
+      if (rest.startsWith(MASK) || !whole.endsWith(rest)) continue;
+      piece = whole.slice(0, -rest.length);
+      start = cut;
+      length = Math.min(length, PIECE_LENGTH.max / 2);
+      break;
+    }
+    yield piece;
+  }
 }
 
 /** Masks the value of `name=value`, `name: value` and `"name":"value"`. */

@@ -2,8 +2,7 @@
 
 import type { JobWaitFor } from "@mesh/jobs";
 import type { WaitRow } from "@mesh/views";
-import { isCredential } from "../errors/credentials.ts";
-import { BOOKKEEPING, type Created, type Tries } from "../model/journal-entries.ts";
+import { BOOKKEEPING, type Created, parseName, type Tries } from "../model/journal-entries.ts";
 import type { JobRecord } from "../model/records.ts";
 import { LABEL_LENGTH, labelOf } from "../model/stored-names.ts";
 import { decodeOutcome } from "../model/values.ts";
@@ -13,7 +12,6 @@ import type { InternalStore } from "../stores/store.ts";
 
 const DUE = / \(due [\w-]{16}\)$/;
 const TRIES = / \(tries [\w-]{16}\)$/;
-const SUFFIXES = /(?: \(key [\w-]{16}\))?(?: \((children|message)\))?$/;
 /** What is left of a key's hash in the name of a due time, which is cut. */
 const CUT_HASH = / \(key [\w-]{0,16}(?:\)(?: \(?[a-z]*)?)?$/;
 
@@ -41,31 +39,6 @@ export function callsOf(entries: readonly JobDataEntry[]): readonly StoredOperat
       if (typeof call !== "string") return { kind: "step", name, label: name, at, result };
       return { kind, name, label, at, result: { call, count, budget } };
     });
-}
-
-/** A step such as `verifyToken` only uses a credential, so its object has ordinary fields. */
-const USES_CREDENTIAL =
-  /^(verify|validate|check|send|reset|change|update|revoke|delete|save|store)/i;
-
-/** An entry's value under its name, so that `step("accessToken")` is masked like that field. */
-export const asField = (name: string, value: unknown): object => ({
-  [fieldNameOf(name, value)]: value,
-});
-
-/** Empty for an entry that is judged only by its content. */
-function fieldNameOf(name: string, value: unknown): string {
-  const { kind, label } = parseName(name);
-  if (value === undefined || kind === "children" || BOOKKEEPING.test(name)) return "";
-  if (typeof value === "object" && USES_CREDENTIAL.test(label)) return "";
-  if (!name.startsWith(" (key ", label.length)) return label;
-  // The label joins the name and the key with a space, and both can have spaces of their own.
-  const names = Array.from(label.matchAll(/ |$/g), ({ index }) => label.slice(0, index));
-  return names.find((one) => isCredential(one, value)) ?? names.at(-2) ?? label;
-}
-
-function parseName(name: string): Pick<StoredOperation, "kind" | "label"> {
-  const { index, 1: kind = "step" } = SUFFIXES.exec(name) as RegExpExecArray;
-  return { kind: kind as StoredOperation["kind"], label: name.slice(0, index) };
 }
 
 /** What a Job is suspended for at the moment. */

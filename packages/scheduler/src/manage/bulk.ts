@@ -213,12 +213,12 @@ async function changeMatching(
   if (!filter.dryRun || !isIndexed(filter)) return changePages(runtime, filter, order, change);
   const createdUntil = await newestTime(runtime, filter);
   if (createdUntil === undefined) return 0;
-  const { scan, matches } = selectionOf(runtime, filter);
+  const { scan, select } = selectionOf(runtime, filter);
   const bounded = { ...scan, order, createdUntil, isBulk: true };
-  return countChanges(runtime.store, bounded, { verb, matches, change });
+  return countChanges(runtime.store, bounded, { verb, select, change });
 }
 
-interface DryRun extends Pick<Selection, "matches"> {
+interface DryRun extends Pick<Selection, "select"> {
   readonly verb: BulkVerb;
   readonly change: Change;
 }
@@ -230,7 +230,7 @@ interface DryRun extends Pick<Selection, "matches"> {
 async function countChanges(
   { manage }: InternalStore,
   scan: Omit<JobScan, "limit">,
-  { verb, matches, change }: DryRun,
+  { verb, select, change }: DryRun,
 ): Promise<number> {
   const traits = EXCEPTIONS[verb];
   const applies = (status: string): boolean =>
@@ -243,9 +243,9 @@ async function countChanges(
     let after = start;
     let limit = BATCH;
     for (let hasMore = traits.length > 0 && unread > 0; hasMore;) {
-      // `matches` tests the due time, for which a store may sort its whole queue at each page.
+      // `select` tests the due time, for which a store may sort its whole queue at each page.
       const page = await manage.scan({ ...scan, due: undefined, traits, after, end, limit });
-      const exceptions = page.records.filter((job) => applies(job.status) && matches(job));
+      const exceptions = await select(page.records.filter((job) => applies(job.status)));
       unread -= exceptions.length;
       count += await change(exceptions);
       const isCut = isCutBySize(page.records);

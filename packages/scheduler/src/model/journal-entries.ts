@@ -1,17 +1,25 @@
 // The stored format of a Job's journal. Steps, calls of `children` and `receive`, and their
 // bookkeeping are all entries of the kind `step`, and only their names tell them apart.
 
+import { hash } from "node:crypto";
 import type { Instant } from "@mesh/input";
 import type { Round } from "@mesh/jobs/internal";
+import { isCredential } from "../errors/credentials.ts";
 import type { Loss } from "./encoding/lost-values.ts";
 import { storedName } from "./stored-names.ts";
 import type { Outcome } from "./values.ts";
 
 /**
- * Matches the names of internal journal entries (due times, race winners, errors, tries),
- * which are not steps.
+ * Matches the names of internal journal entries (due times, race winners, errors, tries,
+ * quoted data), which are not steps.
  */
-export const BOOKKEEPING = / \((due|race|error|tries) [\w-]{16}\)$/;
+export const BOOKKEEPING = / \((due|race|error|tries|quoted) [\w-]{16}\)$/;
+
+/** Matches the name of an entry with the data of other Jobs that their errors have quoted. */
+export const QUOTED = / \(quoted [\w-]{16}\)$/;
+
+/** Named after its content, so that the entry outlasts a retry, and saving it again adds none. */
+export const quotedName = (json: string): string => storedName("quoted", hash("sha1", json));
 
 /**
  * Where the outcome of a call stands among the handler's other outcomes, so a replay keeps the
@@ -122,4 +130,34 @@ export function withLosses(encoded: Outcome, losses: Entry["losses"]): Outcome {
     return [];
   });
   return { ...encoded, types };
+}
+
+/** A step such as `verifyToken` only uses a credential, so its object has ordinary fields. */
+const USES_CREDENTIAL =
+  /^(verify|validate|check|send|reset|change|update|revoke|delete|save|store)/i;
+
+/** An entry's value under its name, so that `step("accessToken")` is masked like that field. */
+export const asField = (name: string, value: unknown): object => ({
+  [fieldNameOf(name, value)]: value,
+});
+
+/** Empty for an entry that is judged only by its content. */
+function fieldNameOf(name: string, value: unknown): string {
+  const { kind, label } = parseName(name);
+  if (value === undefined || kind === "children" || BOOKKEEPING.test(name)) return "";
+  if (typeof value === "object" && USES_CREDENTIAL.test(label)) return "";
+  if (!name.startsWith(" (key ", label.length)) return label;
+  // The label joins the name and the key with a space, and both can have spaces of their own.
+  const names = Array.from(label.matchAll(/ |$/g), ({ index }) => label.slice(0, index));
+  return names.find((one) => isCredential(one, value)) ?? names.at(-2) ?? label;
+}
+
+type CallKind = Parameters<typeof operationName>[0];
+
+const SUFFIXES = /(?: \(key [\w-]{16}\))?(?: \((children|message)\))?$/;
+
+/** The kind of a stored call, and the name and key that the handler gave it. */
+export function parseName(name: string): { readonly kind: CallKind; readonly label: string } {
+  const { index, 1: kind = "step" } = SUFFIXES.exec(name) as RegExpExecArray;
+  return { kind: kind as CallKind, label: name.slice(0, index) };
 }

@@ -201,13 +201,18 @@ export interface Definitions {
 
 /** Makes copies for display and search without credentials and the fields of `redact`. */
 export interface Redactor {
-  /**
-   * Loads the hidden values that the Jobs' errors may repeat. The copy of a Job has a result only
-   * if the Job was prepared for that too.
-   */
+  /** Loads the hidden values that the Jobs' errors, or also their results, may repeat. */
   prepare(records: readonly JobRecord[], shown: "errors" | "results"): Promise<void>;
-  /** Redacts when the copy's text is first read, because most listed Jobs are only counted. */
-  job(record: JobRecord): JobRecord;
+  /**
+   * A copy without the input and the result. Of the long errors, it has the last one and those with
+   * the lower-case `search`. The other methods take the copy in place of its Job.
+   */
+  row(record: JobRecord, search?: string): JobRecord;
+  whole(record: JobRecord): Promise<JobRecord>;
+  /** The input's JSON from the first match of a lower-case search, which may be empty. */
+  excerpt(record: JobRecord, search: string): Promise<string | undefined>;
+  /** The unredacted Job of a `row`, or else the record itself. */
+  storedOf(record: JobRecord): JobRecord;
   /** Returns a function that redacts an error of this Job. */
   textOf(record: JobRecord): Scrub;
   entries(record: JobRecord, entries: readonly JobDataEntry[]): Promise<readonly JobDataEntry[]>;

@@ -61,6 +61,7 @@ export function startExecution(
     snooze: undefined,
     completing: undefined,
     hasProgressed: false,
+    hasQuoted: false,
     startedAt,
     lease,
     leaseEndsAt: startedAt + (record.leaseExpiresAt ?? 0) - worker.runtime.store.now(),

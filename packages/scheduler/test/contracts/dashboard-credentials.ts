@@ -199,6 +199,122 @@ export function dashboardCredentialsContract(name: string, make: MakeStore): voi
       expect((await get("jobs/p")).message).toContain("refused [redacted]");
     });
 
+    describe.each(["retry", "delete"] as const)("after the %s of a child", (verb) => {
+      // The worker hides nothing, and the dashboard starts after the child has changed.
+      const redact = ["pin", "card.number"];
+      const input = {
+        pin: 'a"s3cret-1',
+        card: { number: 90_417_263 },
+        env: [{ name: "DB_PASS", value: "s3cret-2" }],
+        body: JSON.stringify({ token: "s3cret-3" }),
+        user: "ada",
+      };
+      const text = `refused ada ${input.pin} ${input.card.number} s3cret-2 s3cret-3 s3cret-4`;
+
+      it.each(["throws", "returns", "escapes"])(
+        "no ancestor or hook shows its secrets, if its parent %s",
+        async (ending) => {
+          const seen: unknown[] = [];
+          let isBroken = true;
+          const relay = (job: { work: string; id: string; input?: unknown }) => ({
+            async handler({ children, log, receive }: HandlerContext) {
+              const call = children("all", [job]);
+              if (ending === "escapes") return call;
+              const found = await call.then(
+                ([outcome]) => outcome?.result,
+                ({ cause }) => `${cause.message} ${cause.given}`,
+              );
+              seen.push(found);
+              log(`${found}`);
+              await receive("go", { timeoutSeconds: 1 });
+              if (ending === "returns") return found;
+              throw new Error(`${found}`);
+            },
+            onFailed: ({ error }: { error: unknown }) => Promise.reject(error),
+          });
+          const work = {
+            async child({ step }: HandlerContext) {
+              await step("accessToken", () => "s3cret-4");
+              if (isBroken) throw Object.assign(new Error(text), { given: input.pin });
+            },
+            parent: relay({ work: "child", id: "c", input }),
+            root: relay({ work: "parent", id: "p" }),
+          };
+          const service = await serviceOn(make, { work });
+          const { scheduler, clock, get, connect } = service;
+          await scheduler.enqueue({ work: "root", id: "r" });
+          for (let i = 0; i < 3; i += 1) {
+            await scheduler.runDue();
+            clock.now += 1_000;
+          }
+          if (ending !== "escapes")
+            expect(seen.slice(0, 2)).toEqual(Array(2).fill(`${text} ${input.pin}`));
+
+          isBroken = false;
+          await scheduler[verb]("c");
+          await scheduler.runDue();
+          const expectHidden = async (): Promise<void> => {
+            const dashboard = connect({ redact });
+            const { items } = await get("queue/jobs", {}, dashboard);
+            const pages = [];
+            for (const { id } of items) pages.push(await get(`queue/jobs/${id}`, {}, dashboard));
+            const shown = JSON.stringify([items, pages, await everyResponse(service, redact)]);
+            expect(shown).toContain("refused ada [redacted]");
+            expect(shown.match(/.{0,80}(s3cret|90417263)/)?.[0]).toBeUndefined();
+            for (const search of ["s3cret", "90417263"])
+              expect((await get("queue/jobs", { search }, dashboard)).items).toEqual([]);
+          };
+          await expectHidden();
+          expect(JSON.stringify((await scheduler.job("r"))?.steps)).not.toContain("quoted");
+          // At the end, only the hooks or the root are left.
+          for (const id of ending === "returns" ? ["p"] : ["r", "p"]) {
+            await scheduler.delete(id);
+            await expectHidden();
+          }
+        },
+      );
+    });
+
+    it("lists and searches large inputs without holding the event loop", async () => {
+      const { enqueue, get, clock } = await serviceOn(make);
+      const html = "<td>Item</td>".repeat(15_000);
+      await enqueue(60, (i) => ({
+        work: "mail",
+        id: `m${i + 10}`,
+        // The secret straddles the end of the preview, and its field comes last.
+        input: {
+          html: `${"-".repeat(150 + i)} s3cret-${i}-value ${html} ${i % 20 ? "" : "needle"}`,
+          password: `s3cret-${i}-value`,
+        },
+      }));
+      clock.now += 1;
+      await enqueue(2_100, () => ({ work: "small" }));
+      const { items } = await get("queue/jobs", { work: "mail", limit: "100" });
+      expect(items).toHaveLength(60);
+      for (const { inputPreview } of items)
+        expect(inputPreview).toMatch(/^\{"html":"-+( \[?[redact]*\]?( [<>/tdIem]*)?)?…$/);
+
+      expect((await get("queue/jobs", { search: "s3cret" })).items).toEqual([]);
+      const first = await get("queue/jobs", { search: "needle", limit: "2" });
+      const second = await get("queue/jobs", { search: "needle", cursor: first.cursor });
+      expect([...first.items, ...second.items]).toMatchObject(
+        ["m50", "m30", "m10"].map((id) => ({
+          id,
+          inputPreview: '…d><td>Item</td> needle","password":"[redacted]"}',
+        })),
+      );
+
+      let turns = 0;
+      const count = (): void => {
+        turns += 1;
+        timer = setImmediate(count);
+      };
+      let timer = setImmediate(count);
+      await get("queue/jobs", { search: "no such text" });
+      clearImmediate(timer);
+      expect(turns).toBeGreaterThanOrEqual(6);
+    }, 60_000);
+
     it("reads a large step once for all lists, and shows its beginning", async () => {
       const rows = Array.from({ length: 10_000 }, (_, id) => ({ id, password: `s3cret-${id}` }));
       const work = {

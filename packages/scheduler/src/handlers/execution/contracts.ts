@@ -17,8 +17,11 @@ export const definitionOf = ({ runtime, record }: Execution): WorkDefinition | u
 const invalid = (message: string): Error => typeError("invalidArgument", message);
 
 /** The stored form of a Job's result. One that cannot be stored is an error for its reader. */
-export const encodeResult = (execution: Execution, value: unknown): string =>
-  reported(execution, encodeOutcome(value, { maxBytes: MAX_RESULT_BYTES }));
+export function encodeResult(execution: Execution, value: unknown): string {
+  const json = reported(execution, encodeOutcome(value, { maxBytes: MAX_RESULT_BYTES }));
+  // The mark tells a parent to look up what the result repeats of the errors of its grandchildren.
+  return execution.hasQuoted && json !== "{}" ? `${json.slice(0, -1)},"mayQuote":true}` : json;
+}
 
 /**
  * Validates and encodes a handler's result. Returns undefined if there is no result schema. It

@@ -56,6 +56,8 @@ export interface Execution {
   completing: Promise<JobWrite | undefined> | undefined;
   /** Whether this execution has stored the outcome of a step or a wait. */
   hasProgressed: boolean;
+  /** Whether the Job has received an error that quotes data, which its result may repeat. */
+  hasQuoted: boolean;
 }
 
 /** What an execution needs from its worker. */

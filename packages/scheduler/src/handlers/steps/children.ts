@@ -7,6 +7,7 @@ import { summarizeError } from "@mesh/views";
 import { ChildFailedError, PermanentError } from "../../errors/errors.ts";
 import { errorFrom } from "../../errors/stored-error.ts";
 import { childIdOf } from "../../jobs/child-records.ts";
+import { type Received, readQuoted } from "../../jobs/quoted-data.ts";
 import { decodeValue } from "../../model/encoding/decoder.ts";
 import type { TypeMarks } from "../../model/encoding/marks.ts";
 import type { EnqueuedJob } from "../../model/enqueued-job.ts";
@@ -28,7 +29,7 @@ import {
   type Obstacle,
   runAgain,
 } from "./child-jobs.ts";
-import { dueTime, type Journal, type OperationJournal } from "./journal.ts";
+import { dueTime, type Journal, type OperationJournal, saveQuoted } from "./journal.ts";
 import type { Condition, Met, Operation, Poll, Replayed } from "./operation.ts";
 import { checkName, perPoll, RANK } from "./operation.ts";
 
@@ -42,6 +43,8 @@ interface StoredChild extends Pick<ChildOutcome, "id" | "status">, TypeMarks {
   /** Why the result of a child that succeeded is missing. */
   readonly resultError?: string | undefined;
   readonly error?: string | undefined;
+  /** Set by `encodeResult`. */
+  readonly mayQuote?: true;
 }
 
 /**
@@ -189,12 +192,9 @@ async function retryOf(journal: Journal, stored: string, now: Instant, obstacle:
  * Reads the outcomes of ended children. Undefined if a child was retried meanwhile, so the wait
  * goes on.
  */
-async function readOutcomes(
-  given: Given,
-  created: Created,
-  { now, snapshot }: Poll,
-): Promise<Met | undefined> {
-  const { journal, stored, budget, onFailure } = given;
+async function readOutcomes(given: Given, created: Created, poll: Poll): Promise<Met | undefined> {
+  const { now, snapshot } = poll;
+  const { execution, journal, stored, budget, onFailure } = given;
   if (created.count === 0) {
     const { items = "" } = journal.get(stored) ?? {};
     const run: Met["run"] = async ({ end }) => {
@@ -219,8 +219,20 @@ async function readOutcomes(
   if (decision === "wait") return undefined;
   const isFailure = decision === "fail" && index !== undefined;
   const found = isFailure ? { failed: { ...(all[index] as StoredChild), index } } : { all };
+  const { namespace } = execution.record;
+  const received = (isFailure ? [index] : [...all.keys()]).flatMap((i): Received | [] => {
+    const { id, error, result, mayQuote } = all[i] as StoredChild;
+    if (error !== undefined) return children[i] ? { namespace, id, text: error } : [];
+    return mayQuote ? { namespace, id, text: JSON.stringify([result]), isResult: true } : [];
+  });
+  const { store } = execution.runtime;
+  const { quoted, deleted } = await duringOutage(execution, () => readQuoted(store, received));
+  // The error of a child that was deleted a moment ago could no longer be masked.
+  if (deleted.some(({ isResult }) => !isResult))
+    return readOutcomes(given, created, { ...poll, snapshot: undefined });
   const run: Met["run"] = async ({ end }) => {
     const decided: Decided = { budget, ...found, position: end() };
+    await saveQuoted(execution, quoted);
     await journal.saveOutcome(created.call, JSON.stringify(decided));
     return resultOf(given, decided);
   };

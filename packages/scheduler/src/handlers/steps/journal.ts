@@ -12,6 +12,8 @@ import {
   type Entry,
   isTimeout,
   type Origin,
+  QUOTED,
+  quotedName,
   type StoredOperation,
 } from "../../model/journal-entries.ts";
 import { isActive } from "../../model/phase.ts";
@@ -108,6 +110,7 @@ export async function loadJournal(execution: Execution): Promise<Journal> {
     const order = isOutcome ? position.order : Infinity;
     if (entry.origin || !BOOKKEEPING.test(name)) earlier.push({ call: name, order, ...origin });
     noteSuccess(name, entry, origin);
+    execution.hasQuoted ||= QUOTED.test(name);
   }
   return {
     operations: earlier,
@@ -220,6 +223,14 @@ export function dueTime(
     if (!current()) await journal.save(name, JSON.stringify({ value: new Date(at) }), {}, write);
   };
   return { at, since: entry?.at ?? now, isNew: entry === undefined, persist };
+}
+
+/** Stores the data of other Jobs that a received error quotes, as `readQuoted` has found it. */
+export async function saveQuoted(execution: Execution, quoted: readonly unknown[]): Promise<void> {
+  if (quoted.length === 0) return;
+  const value = JSON.stringify({ value: quoted });
+  await saveEntry(execution, { kind: "step", name: quotedName(value), value });
+  execution.hasQuoted = true;
 }
 
 /**

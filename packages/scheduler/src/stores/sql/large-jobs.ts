@@ -3,6 +3,7 @@
 // total size.
 
 import { DEFAULT_INPUT_BYTES } from "../../model/input.ts";
+import { yieldToIo } from "../../model/real-timers.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import { bytesOf } from "../../model/sizes.ts";
 import type { Row } from "../database.ts";
@@ -57,31 +58,33 @@ interface ListOptions {
    */
   readonly isListed?: (current: JobRecord) => boolean;
   readonly sizeOf?: (record: JobRecord) => number;
+  readonly maxBytes?: number;
 }
 
 /**
  * Converts listed rows to Jobs, and reads the omitted contents of large Jobs by key. It stops after
- * the Job that reaches `MAX_LIST_BYTES`. A large Job is dropped if it was deleted meanwhile, and by
+ * the Job that reaches `maxBytes`. A large Job is dropped if it was deleted meanwhile, and by
  * default also if it has changed.
  */
 export async function readListed(
   database: SqlDatabase,
   rows: readonly Row[],
-  { isListed, sizeOf = bytesOf }: ListOptions = {},
+  { isListed, sizeOf = bytesOf, maxBytes = MAX_LIST_BYTES }: ListOptions = {},
 ): Promise<readonly JobRecord[]> {
   const records: JobRecord[] = [];
   let large: ReadonlyMap<Row, JobRecord | undefined> = new Map();
   let bytes = 0;
   for (const [index, row] of rows.entries()) {
     if (row.spec === null && !large.has(row)) {
-      const next = firstLarge(rows.slice(index), Math.min(READ_BYTES, MAX_LIST_BYTES - bytes));
+      if (large.size > 0 && database.listing.isBlocking) await yieldToIo();
+      const next = firstLarge(rows.slice(index), Math.min(READ_BYTES, maxBytes - bytes));
       large = await readLarge(database, next, isListed);
     }
     const record = row.spec === null ? large.get(row) : jobOf(row);
     if (record === undefined) continue;
     records.push(record);
     bytes += sizeOf(record);
-    if (bytes >= MAX_LIST_BYTES) break;
+    if (bytes >= maxBytes) break;
   }
   return records;
 }

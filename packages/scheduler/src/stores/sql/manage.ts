@@ -1,6 +1,8 @@
 import { sumOf } from "../../model/collections.ts";
 import { DEFAULT_INPUT_BYTES } from "../../model/input.ts";
+import { yieldToIo } from "../../model/real-timers.ts";
 import type { JobRecord } from "../../model/records.ts";
+import { bytesOf } from "../../model/sizes.ts";
 import type { Statement } from "../database.ts";
 import {
   isCutBySize,
@@ -11,6 +13,7 @@ import {
   type JobScan,
   type JobTrait,
   LARGE_BYTES,
+  MAX_LIST_BYTES,
   type ManageStore,
   type StatusCount,
 } from "../listing.ts";
@@ -27,6 +30,8 @@ import { where } from "./lists.ts";
 
 /** The most Jobs that one scan for a text or a key reads, because no index covers such a search. */
 const SEARCHED_JOBS = 20_000;
+
+const POSITION = `created_at as "createdAt", id, namespace`;
 
 export function sqlManage(database: SqlDatabase): ManageStore {
   const { exec } = database;
@@ -55,21 +60,56 @@ export function sqlManage(database: SqlDatabase): ManageStore {
       const end = row as JobPosition | undefined;
       let records: readonly JobRecord[] = [];
       let { after } = query;
-      // The loop repeats only to refill the page, when large Jobs were dropped from it because they
-      // changed or were deleted during the read.
-      for (;;) {
-        const limit = query.limit - records.length;
-        const rows = await exec(...listJobs(source, { ...query, after, limit }, end));
-        const isListed = (job: JobRecord): boolean => isInScan(job, query);
-        records = records.concat(await readListed(database, rows, { isListed }));
-        if (isCutBySize(records)) return { records, next: records.at(-1) };
-        const last = rows[limit - 1];
-        if (last === undefined) return { records, next: end };
-        if (records.length === query.limit) return { records, next: records.at(-1) };
-        after = jobOf(last);
+      for await (const stop of stopsOf(database, source, query, end)) {
+        // The loop repeats only to refill the page, when large Jobs were dropped from it because
+        // they changed or were deleted during the read.
+        for (;;) {
+          const limit = query.limit - records.length;
+          const rows = await exec(...listJobs(source, { ...query, after, limit }, stop));
+          const isListed = (job: JobRecord): boolean => isInScan(job, query);
+          const maxBytes = MAX_LIST_BYTES - sumOf(records, bytesOf);
+          records = records.concat(await readListed(database, rows, { isListed, maxBytes }));
+          if (isCutBySize(records) || records.length === query.limit)
+            return { records, next: records.at(-1) };
+          const last = rows[limit - 1];
+          if (last === undefined) break;
+          after = jobOf(last);
+        }
+        after = stop;
       }
+      return { records, next: end };
     },
   };
+}
+
+/** How many Jobs, and how much of their text, one statement of a blocking database searches. */
+const SEARCH_PART = { jobs: 2_000, bytes: 2 * 2 ** 20 };
+
+/** Where each statement of a scan ends. The event loop runs between them. */
+async function* stopsOf(
+  { exec, listing }: SqlDatabase,
+  source: Source,
+  query: JobScan,
+  end: JobPosition | undefined,
+): AsyncGenerator<JobPosition | undefined> {
+  const columns = `${POSITION}, octet_length(spec) + coalesce(octet_length(history), 0) as bytes`;
+  let { after } = query;
+  for (let hasMore = listing.isBlocking && query.hint !== undefined; hasMore;) {
+    const part = { ...query, hint: undefined, after, limit: SEARCH_PART.jobs };
+    const statement = selectInOrder(source, part, { columns, offset: 0, end });
+    const jobs = await select<JobPosition & { bytes: number }>(exec, ...statement);
+    hasMore = jobs.length === SEARCH_PART.jobs;
+    let bytes = 0;
+    for (const job of jobs) {
+      bytes += job.bytes;
+      if (bytes < SEARCH_PART.bytes && !(hasMore && job === jobs.at(-1))) continue;
+      yield job;
+      await yieldToIo();
+      bytes = 0;
+    }
+    after = jobs.at(-1);
+  }
+  yield end;
 }
 
 /** The table or subquery that a scan reads, with the dialect in which to query it. */
@@ -146,7 +186,7 @@ function listJobs(source: Source, query: JobScan, end: JobPosition | undefined):
 
 /** The position of the last Job that a search reads; no row if fewer Jobs are left. */
 function endOfSearch(source: Source, query: JobScan): Statement {
-  const page = { columns: `created_at as "createdAt", id, namespace`, offset: SEARCHED_JOBS - 1 };
+  const page = { columns: POSITION, offset: SEARCHED_JOBS - 1 };
   return selectInOrder(source, { ...query, hint: undefined, uniqueKey: undefined, limit: 1 }, page);
 }
 

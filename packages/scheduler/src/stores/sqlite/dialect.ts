@@ -40,6 +40,8 @@ const COUNTS = `(with stored as materialized (
 const LISTING: Listing = {
   counts: COUNTS,
 
+  isBlocking: true,
+
   statusPredicate: () => "true",
 
   jobs(_, query, conditions, count) {

@@ -155,6 +155,8 @@ export interface Listing {
    * use the index.
    */
   statusPredicate(status: JobScan["status"]): string;
+  /** Set if a statement blocks the event loop, so that long reads must be split. */
+  readonly isBlocking?: true;
   /** True if a check that is cheaper than the scan proves that the scan would find no Job. */
   isKnownEmpty?(exec: Exec, query: JobScan): Promise<boolean>;
   /**
