@@ -14,7 +14,7 @@ import { factsOf } from "../model/job-state.ts";
 import { executionOf } from "./context.ts";
 import { duringOutage } from "./execution/outage.ts";
 import { hookEnqueueCalls } from "./hook-enqueue.ts";
-import { saveQuoted } from "./steps/journal.ts";
+import { saveQuoted } from "./steps/steps.ts";
 
 /**
  * The handlers by name, without contracts. Adds `NAME.onFailed` for each handler with that hook.

@@ -276,7 +276,7 @@ export function selectionOf({ store, redactor }: Runtime, filter: ResolvedFilter
   };
 }
 
-/** The Job's last error, redacted. Its stored input tells the data in the message from the words. */
+/** The Job's last error, redacted. Its stored input tells the message's data from its words. */
 export function shownErrorOf(record: JobRecord, redactor: Redactor | undefined): ErrorSummary {
   const stored = redactor?.storedOf(record) ?? record;
   const spec = stored.spec.slice(0, DEFAULT_INPUT_BYTES);

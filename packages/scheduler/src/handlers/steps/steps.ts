@@ -18,6 +18,8 @@ import { stepOperation } from "./step.ts";
 import { type Allowance, watchWithHooks } from "./with-hooks.ts";
 import { watchWithoutHooks } from "./without-hooks.ts";
 
+export { saveQuoted } from "./journal.ts";
+
 export { ignoreIfUnhandled, NOT_WATCHED };
 
 /**
