@@ -16,6 +16,7 @@ const INSTANTS = Array.from({ length: 1024 }, (_, index) => START + index * 33_3
 const DATES = INSTANTS.map((instant) => new Date(instant));
 const BELGRADE = "Europe/Belgrade";
 const LEAP = "0 0 29 2 *";
+const SPARSE = "15,45 8-18/2 1-15 */3 *";
 const WORKDAYS = "0 9 * * 1-5";
 
 const sink = { value: undefined };
@@ -64,6 +65,7 @@ const ROWS = [
     work: `next, Belgrade \`${WORKDAYS}\``,
     run: next(WORKDAYS, BELGRADE),
   },
+  { work: `next, Belgrade \`${SPARSE}\``, run: next(SPARSE, BELGRADE) },
   { work: `next, Belgrade \`${LEAP}\``, run: next(LEAP, BELGRADE) },
   {
     work: `1000 in a row, Belgrade \`${WORKDAYS}\`, each`,

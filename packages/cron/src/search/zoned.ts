@@ -26,11 +26,18 @@ export function nextMinute(
   through: number,
 ): number {
   let minute = from;
+  // No wall-clock minute from `searched` up to `match` matches, whatever the offset is.
+  let searched = 0;
+  let match = -1;
   while (minute <= through) {
     seek(zone, minute);
     const { from: start, until, offset } = zone;
     if (isOnce && minute === start && endsGapWithMatch(bits, zone, minute)) return minute;
-    const found = nextLocal(bits, minute + offset) - offset;
+    if (minute + offset < searched || minute + offset > match) {
+      searched = minute + offset;
+      match = nextLocal(bits, searched);
+    }
+    const found = match - offset;
     if (found >= until) {
       minute = until < minute + MAX_SHIFT ? until : Math.max(until, found - MAX_SHIFT);
     } else if (isOnce && found - MAX_SHIFT < start && isRepeat(zone, found, offset)) {

@@ -23,13 +23,16 @@ export interface Zone {
 /** The offsets in one block of time, oldest first, and from when each is used. All in seconds. */
 interface Block {
   readonly starts: readonly number[];
+  /** The same starts, rounded up to whole minutes, and then the end of the block. */
+  readonly edges: readonly number[];
   readonly offsets: readonly number[];
 }
 
 // Offsets are read when they are first needed, in blocks of 2^20 minutes (about two years). From
 // 2100 on all rules repeat every 400 years, so a minute after 2500 is looked up 400 years earlier
 // or a multiple of that. Before 1799 no zone has a change. So a zone has at most 354 blocks.
-const BLOCK_MINUTES = 1 << 20;
+const BLOCK_BITS = 20;
+const BLOCK_MINUTES = 1 << BLOCK_BITS;
 const FIRST_MINUTE = -86 * BLOCK_MINUTES;
 
 /** The size at which a source's cache of zones, keyed by each spelling used, is emptied. */
@@ -77,7 +80,7 @@ export function offsetSecondsAt(zone: Zone, instant: number): number {
   const minute = Math.floor(instant / 60_000);
   const shift = periodShift(minute);
   const within = Math.max(minute - shift, FIRST_MINUTE);
-  const { starts, offsets } = blockOf(zone, Math.floor(within / BLOCK_MINUTES));
+  const { starts, offsets } = blockOf(zone, within >> BLOCK_BITS);
   const second = Math.floor(instant / 1000) - shift * 60;
   let at = starts.length - 1;
   while (at > 0 && (starts[at] as number) > second) at--;
@@ -141,16 +144,11 @@ function periodShift(minute: number): number {
 function locate(zone: Zone, minute: number): void {
   const shift = periodShift(minute);
   const within = Math.max(minute - shift, FIRST_MINUTE);
-  const index = Math.floor(within / BLOCK_MINUTES);
-  const { starts, offsets } = blockOf(zone, index);
-  let at = starts.length - 1;
-  while (at > 0 && Math.ceil((starts[at] as number) / 60) > within) at--;
-  const next = starts[at + 1];
-  zone.from =
-    minute < FIRST_MINUTE
-      ? Number.NEGATIVE_INFINITY
-      : Math.ceil((starts[at] as number) / 60) + shift;
-  zone.until = (next === undefined ? (index + 1) * BLOCK_MINUTES : Math.ceil(next / 60)) + shift;
+  const { edges, offsets } = blockOf(zone, within >> BLOCK_BITS);
+  let at = 0;
+  while ((edges[at + 1] as number) <= within) at++;
+  zone.from = minute < FIRST_MINUTE ? Number.NEGATIVE_INFINITY : (edges[at] as number) + shift;
+  zone.until = (edges[at + 1] as number) + shift;
   zone.offset = Math.floor((offsets[at] as number) / 60);
 }
 
@@ -178,5 +176,7 @@ function readBlock(zone: Zone, index: number): Block {
     throw argumentRangeError(`zones gives no valid offset for ${zone.name}`);
   }
   const offsets = changes.map((change) => change.offsetSeconds);
-  return { starts: changes.map((change) => change.at / 1000), offsets };
+  const starts = changes.map((change) => change.at / 1000);
+  const edges = [...starts.map((start) => Math.ceil(start / 60) | 0), (index + 1) << BLOCK_BITS];
+  return { starts, edges, offsets };
 }
