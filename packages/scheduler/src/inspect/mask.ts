@@ -130,8 +130,11 @@ function* hasMask(pieces: Iterable<string>): Generator<string, boolean> {
   return false;
 }
 
-/** How much of the text after a cut shows whether a secret straddles it. */
-const CONTEXT = 1_024;
+/**
+ * How much of the text after a cut shows whether a secret straddles it. The option with a password
+ * can follow its program by 2 000 characters.
+ */
+const CONTEXT = 2_100;
 /** The first piece is enough for a preview, and each further one has twice the length. */
 const PIECE_LENGTH = { min: 256, max: 32_768 };
 /** The cuts that are tried in a piece, as distances from its end. */

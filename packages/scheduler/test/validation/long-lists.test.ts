@@ -68,3 +68,23 @@ it("a replay whose list has grown does not read it", async () => {
   expect((await scheduler.job("p"))?.message).toContain("the list had 2 Jobs then");
   expect(long.reads.count).toBe(0);
 });
+
+it("a replay recognizes reordered and edited children whose inputs have a bigint", async () => {
+  const lists = [
+    [{ id: 2n, note: "new" }, { id: 1n }],
+    [{ id: 1n }, { id: 2n }],
+  ];
+  const work = {
+    echo: ({ input }: { input: { id: bigint } }) => input.id,
+    parent: {
+      async handler({ children }: HandlerContext) {
+        const jobs = lists.pop()?.map((input) => ({ work: "echo", input })) ?? [];
+        return (await children("a", jobs)).map(({ result }) => result);
+      },
+    },
+  };
+  const { scheduler } = await serviceOn(memoryStore, { work });
+  await scheduler.enqueue({ work: "parent", id: "p" });
+  await scheduler.runDue();
+  expect(await scheduler.job("p")).toMatchObject({ status: "succeeded", result: [2n, 1n] });
+});
