@@ -150,13 +150,13 @@ function* textPieces(text: string, scrub: Scrub): Generator<string, void> {
     const end = REST_OF_WORD.test(text) ? REST_OF_WORD.lastIndex : text.length;
     if (end === text.length) return yield scrub(text.slice(start));
     // The ellipsis marks a value as cut off, so that its beginning is masked.
-    const scrubFrom = (from: number): string => scrub(`${text.slice(from, end)}…`);
-    const whole = scrubFrom(start);
+    const whole = scrub(`${text.slice(start, end)}…`);
     let piece = "";
     for (const distance of CUTS) {
       const cut = start + length - distance;
       if (/[\udc00-\udfff]/.test(text.charAt(cut))) continue;
-      const rest = scrubFrom(cut);
+      const plain = `${text.slice(cut, end)}…`;
+      const rest = whole.endsWith(plain) ? plain : scrub(plain);
       if (rest.startsWith(MASK) || !whole.endsWith(rest)) continue;
       piece = whole.slice(0, -rest.length);
       start = cut;
