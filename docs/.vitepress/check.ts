@@ -6,6 +6,8 @@ import { base } from "./hosting.ts";
 import { readPages, repositoryFiles, root } from "./markdown.ts";
 import { sidebarProblems } from "./sidebar.ts";
 
+const CHECKED_PAGES = /^(packages\/(cron|jobs|concurrency|declaration)\/)?README\.md$|^docs\//;
+
 const checks: Record<string, () => string[] | Promise<string[]>> = {
   sidebar: () => sidebarProblems(readPages("docs/")),
   markdown: () => linkProblems(readPages(), repositoryFiles()),
@@ -19,7 +21,7 @@ async function checkExamples(): Promise<string[]> {
   // An exact copy of an example that a test executes is exempt too.
   const exempt = new Set(all.filter(({ path }) => path in testedElsewhere).map(({ code }) => code));
   const examples = all
-    .filter(({ path }) => path === "README.md" || path.startsWith("docs/"))
+    .filter(({ path }) => CHECKED_PAGES.test(path))
     .filter(({ code }) => !exempt.has(code));
   console.log(`Compiling and running ${examples.length} examples.`);
   return [...exemptionProblems(testedElsewhere), ...(await exampleProblems(examples))];

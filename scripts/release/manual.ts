@@ -1,12 +1,14 @@
 // Which files of the manual a package ships, and where their links lead once they are packed.
 import { posix } from "node:path";
 import { addressOnSite } from "./site.ts";
+import { PURE_FOLDERS } from "./workspaces.ts";
 
 const CRON = ["pure/cron.md", "pure/cron-dialects.md", "pure/cron-time-zones.md"];
 const JOBS = ["pure/jobs.md", "pure/jobs-state-machine.md", "pure/jobs-lifecycle.md"];
 const CONCURRENCY = ["pure/concurrency.md", "pure/concurrency-state.md"];
 const DECLARATION = ["pure/declaration.md", "pure/declaration-hosts.md"];
-const PURE = ["install.md", "pure/index.md", "concepts/glossary.md"];
+const API = "reference/api/index.md";
+const PURE = ["install.md", "pure/index.md", "concepts/glossary.md", API];
 const SERVICE = [
   "install.md",
   "upgrade.md",
@@ -37,6 +39,7 @@ const SHIPPED: Readonly<Record<string, readonly string[]>> = {
   ],
   "packages/declaration": [
     "install.md",
+    API,
     ...DECLARATION,
     "reference/manifest.md",
     "reference/errors/declaration.md",
@@ -138,7 +141,11 @@ export function replaceLinks(
 }
 
 /** The only pages with passages that hold until the first release. */
-export const UNPUBLISHED_PAGES: readonly string[] = ["README.md", "docs/install.md"];
+export const UNPUBLISHED_PAGES: readonly string[] = [
+  "README.md",
+  "docs/install.md",
+  ...PURE_FOLDERS.map((folder) => `${folder}/README.md`),
+];
 
 const UNPUBLISHED = /^<!-- unpublished -->\r?$.*?^<!-- \/unpublished -->(?:\r?\n|$)/gms;
 

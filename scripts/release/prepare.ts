@@ -23,6 +23,6 @@ await main(async () => {
     if (after !== before) writeFileSync(join(root, source), after);
   }
   runNpmAttached(["pkg", "set", "repository.type=git", `repository.url=${url}`]);
-  console.log(`The repository is ${url}, and ${UNPUBLISHED_PAGES.join(" and ")} install by name.`);
+  console.log(`The repository is ${url}, and the READMEs and the manual install by name.`);
   console.log(`Links to the manual lead to ${site}, which the version's tag publishes.`);
 });

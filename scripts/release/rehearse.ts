@@ -1,7 +1,8 @@
 // `npm run release:rehearse -- [--keep]`: follows docs/internals/releasing.md in a clone of the
-// last commit, with a temporary registry on loopback, installs and uses the result, and then
-// releases a second version.
+// last commit, with a temporary registry on loopback. It publishes the pure packages and then the
+// others, installs and uses each result, and releases a second version.
 // With --keep, it then leaves the registry running, and the clone in place.
+import assert from "node:assert/strict";
 import { chmodSync, cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
@@ -19,18 +20,26 @@ import {
   type Runtime,
   withVariables,
 } from "./rehearsal/checks.ts";
+import { checkPureExamples, checkPureReadme } from "./rehearsal/pure.ts";
 import { examplesOf } from "./rehearsal/readme.ts";
 import { type Registry, startRegistry } from "./rehearsal/registry.ts";
 import {
   addChangeset,
   checkFirstTag,
+  checkOutput,
   checkRefusal,
   checkSecondTag,
   cloneForRelease,
   followSection,
 } from "./rehearsal/releases.ts";
 import { stopServices } from "./rehearsal/services.ts";
-import { publicWorkspaces, readManifest, root } from "./workspaces.ts";
+import {
+  publicWorkspaces,
+  pureWorkspaces,
+  readManifest,
+  root,
+  type Workspace,
+} from "./workspaces.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "mesh-rehearsal-"));
 // An agent that root starts runs Jobs as another user, who must reach their folders.
@@ -52,7 +61,10 @@ const env: NodeJS.ProcessEnv = {
 /** Longer than the scope in the repository, so that lines wrap, and sorted after most others. */
 const SCOPE = "@the-rehearsal-scope";
 const prefix = `${SCOPE}/`;
-const names = publicWorkspaces().map(({ manifest }) => manifest.name.replace(/.*\//, prefix));
+const nameOf = ({ manifest }: Workspace): string => manifest.name.replace(/.*\//, prefix);
+const names = publicWorkspaces().map(nameOf);
+const pureNames = pureWorkspaces().map(nameOf);
+const otherNames = names.filter((name) => !pureNames.includes(name));
 const cache = { TURBO_CACHE_DIR: join(root, ".turbo/cache") };
 
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) {
@@ -65,9 +77,18 @@ await main(async () => {
   const npm12 = await findNpm12();
   const registry = await startRegistry({ cwd: tools, env }, SCOPE);
   const clone = await cloneForRelease(withVariables({ cwd: scratch, env }, cache), registry);
-  await step("the first release", () => followSection(clone, "The first release", npm12.PATH));
+  await step("the first release, of the pure packages only", async () => {
+    const output = await followSection(clone, "The first release", npm12.PATH);
+    checkOutput(output, readManifest(clone.cwd).version, { published: pureNames, skipped: [] });
+  });
   if (process.exitCode !== 1) {
-    await step("the first tag's workflow needs no login", () => checkFirstTag(clone, names));
+    await step("the first tag's workflow needs no login", () => checkFirstTag(clone, pureNames));
+    await step("the pure packages alone: READMEs and examples", () => checkPure(clone, registry));
+    await step("the other packages, without publishing the pure ones again", async () => {
+      const output = await followSection(clone, "The other packages", npm12.PATH);
+      const { version } = readManifest(clone.cwd);
+      checkOutput(output, version, { published: otherNames, skipped: pureNames });
+    });
     await step("a pending changeset is refused", () => checkRefusal(clone));
     await checkInstalls(clone, registry, npm12);
     await step("the second release, which its tag's workflow publishes", async () => {
@@ -79,6 +100,21 @@ await main(async () => {
   if (values.keep) await keepRunning(clone, registry);
 });
 await cleanUp();
+
+/** Follows the README while the registry has only the pure packages. */
+async function checkPure(clone: Project, registry: Registry): Promise<void> {
+  for (const name of otherNames) {
+    assert.equal((await fetch(new URL(name, registry.url))).status, 404, `${name} is published`);
+  }
+  const [example] = examplesOf(readFileSync(join(clone.cwd, "README.md"), "utf8"));
+  assert.ok(example);
+  const project = createProject(registry);
+  await run("bash", ["-ec", example.install], project);
+  await example.check(project);
+  await checkPureExamples(project, pureNames);
+  for (const name of pureNames) checkPureReadme(project, name, pureNames);
+  checkManual(project, pureNames);
+}
 
 async function checkInstalls(clone: Project, registry: Registry, npm12: NodeJS.ProcessEnv) {
   const runtimes = findRuntimes();

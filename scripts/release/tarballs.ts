@@ -31,11 +31,14 @@ const SMALL = /\/(cron|jobs|concurrency|declaration|nestjs)@/;
 const MAX_SMALL_BYTES = 150_000;
 
 /** Packs the workspaces as last built, and returns the tarballs in publishing order. */
-export async function packAll(destination: string): Promise<readonly Tarball[]> {
+export async function packAll(
+  destination: string,
+  workspaces: readonly Workspace[] = publicWorkspaces(),
+): Promise<readonly Tarball[]> {
   mkdirSync(destination, { recursive: true });
   const staging = mkdtempSync(join(tmpdir(), "mesh-pack-"));
   try {
-    const folders = publicWorkspaces().map((workspace) => stage(workspace, staging));
+    const folders = workspaces.map((workspace) => stage(workspace, staging));
     const args = ["pack", "--json", "--pack-destination", destination, ...folders];
     const output = await run(...npmCommand(args), { cwd: staging });
     const packed = Object.values<{ id: string; filename: string; size: number }>(
@@ -96,7 +99,10 @@ function stage(workspace: Workspace, staging: string): string {
   return target;
 }
 
-/** Writes the workspace's pages into `target`, as they must read once it is published. */
+/**
+ * Writes the workspace's pages into `target`. Without the repository's `url` nothing can be
+ * published, so the pages keep their notice of that.
+ */
 export function stageManual(
   { folder, manifest }: Workspace,
   target: string,
@@ -109,7 +115,8 @@ export function stageManual(
   const pages = readdirSync(target, { recursive: true, encoding: "utf8" }).map(withSlashes);
   for (const page of pages.filter((path) => path.endsWith(".md"))) {
     const source = page.startsWith("docs/") ? page : `${folder}/${page}`;
-    const text = withoutUnpublished(readFileSync(join(target, page), "utf8"));
+    const written = readFileSync(join(target, page), "utf8");
+    const text = url === undefined ? written : withoutUnpublished(written);
     writeFileSync(
       join(target, page),
       relink(text, { source, target: page, shipped, ...addresses }),

@@ -55,6 +55,16 @@ export function publicWorkspaces(
   return [...ordered];
 }
 
+/** The folders of the four pure packages, which depend on no other public package. */
+export const PURE_FOLDERS: readonly string[] = ["cron", "jobs", "concurrency", "declaration"].map(
+  (name) => `packages/${name}`,
+);
+
+/** The pure workspaces, dependencies first. */
+export function pureWorkspaces(): readonly Workspace[] {
+  return publicWorkspaces().filter(({ folder }) => PURE_FOLDERS.includes(folder));
+}
+
 /** The repository address, which only the root package.json holds. */
 export function repositoryUrl(): string | undefined {
   const { repository } = readManifest(root);

@@ -4,10 +4,17 @@ import { describe, expect, it } from "vitest";
 import { listFiles } from "../checks/source-tree.mjs";
 import { relink, UNPUBLISHED_PAGES, webRootOf, withoutUnpublished } from "../release/manual.ts";
 import { parseRegistry, parseRepository, releaseProblems } from "../release/preflight.ts";
+import { checkPureReadme } from "../release/rehearsal/pure.ts";
 import { commandsOf } from "../release/rehearsal/releases.ts";
 import { parseScope, renameScope } from "../release/rename-scope.ts";
 import { checkSize, otherVersions, publishedManifest, stageManual } from "../release/tarballs.ts";
-import { allWorkspaces, publicWorkspaces, readManifest } from "../release/workspaces.ts";
+import {
+  allWorkspaces,
+  publicWorkspaces,
+  pureWorkspaces,
+  readManifest,
+  repositoryUrl,
+} from "../release/workspaces.ts";
 import { plant, root as repository } from "./planted-tree.ts";
 
 const workspace = (name, fields = {}) => ({
@@ -63,6 +70,15 @@ describe("a release", () => {
     expect(() => publicWorkspaces([app, workspace("lib", { private: true })])).toThrow(
       "app depends on the private lib",
     );
+  });
+
+  it("of the pure packages needs no other package", () => {
+    const names = pureWorkspaces().map(({ manifest }) => manifest.name);
+    const needed = pureWorkspaces().flatMap(({ manifest }) =>
+      Object.keys(manifest.dependencies ?? {}),
+    );
+    expect(names).toHaveLength(4);
+    expect(needed.filter((name) => name.startsWith("@mesh/") && !names.includes(name))).toEqual([]);
   });
 
   it("gives each package the repository address, if there is one", () => {
@@ -159,6 +175,7 @@ describe("a packed page", () => {
 });
 
 describe("the notice that the packages are unpublished", () => {
+  const RELEASED = parseRepository("acme/jobs");
   const NOTICE = /not (yet )?on npm|<!-- \/?unpublished|\/tarballs\//i;
   const read = (...path: string[]): string => readFileSync(join(...path), "utf8");
   const passage = "<!-- unpublished -->\nsoon\n\nreally\n<!-- /unpublished -->\n";
@@ -182,9 +199,22 @@ describe("the notice that the packages are unpublished", () => {
     expect(pages.filter((page) => NOTICE.test(prepared(page)))).toEqual([]);
   });
 
-  it.each(publicWorkspaces())("is on no packed page of $folder", (one) => {
+  it.each(pureWorkspaces())("is in the packed README of $folder until a release", (one) => {
     const target = plant({});
     stageManual(one, target, undefined);
+    expect(NOTICE.test(read(target, "README.md"))).toBe(repositoryUrl() === undefined);
+  });
+
+  it.each(pureWorkspaces())("leaves a README of $folder that needs no other package", (one) => {
+    const cwd = plant({});
+    const names = pureWorkspaces().map(({ manifest }) => manifest.name);
+    stageManual(one, join(cwd, "node_modules", one.manifest.name), RELEASED);
+    checkPureReadme({ cwd, env: {} }, one.manifest.name, names);
+  });
+
+  it.each(publicWorkspaces())("is on no released page of $folder", (one) => {
+    const target = plant({});
+    stageManual(one, target, RELEASED);
     const files = readdirSync(target, { recursive: true, encoding: "utf8" });
     const pages = files.filter((path) => path.endsWith(".md"));
     expect(pages).toContain(join("docs", "install.md"));

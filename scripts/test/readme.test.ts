@@ -6,6 +6,7 @@ import { afterAll, afterEach, beforeAll, expect, it } from "vitest";
 import { npmCommand } from "../child-process.mjs";
 import { run } from "../release/command.ts";
 import { withoutUnpublished } from "../release/manual.ts";
+import { checkPureExamples } from "../release/rehearsal/pure.ts";
 import { examplesOf } from "../release/rehearsal/readme.ts";
 import { stopServices } from "../release/rehearsal/services.ts";
 import { packAll, type Tarball } from "../release/tarballs.ts";
@@ -46,10 +47,14 @@ it.each(SIZES)("the $size example runs", { timeout: TIMEOUT_MS }, async (size) =
   await check(project);
 });
 
-it("the install command names what the examples need, as tarballs and after a release", async () => {
+it("the pure packages' examples run without Temporal", { timeout: TIMEOUT_MS }, async () => {
+  await checkPureExamples(await installTarballs(PURE), PURE);
+});
+
+it("the install commands name what the examples need, as tarballs and after a release", async () => {
   const needed = SIZES.flatMap(({ packages }) => packages);
-  expect(examples[0]?.install.split(" ").slice(2).sort()).toEqual(needed.toSorted());
-  const [line] = /(?<=^npm install ).*/m.exec(readme) ?? expect.unreachable();
+  expect(examples.map(({ install }) => install.match(/@\S+/g))).toEqual([PURE, needed, needed]);
+  const line = readme.match(/(?<=^npm install ).*/gm)?.join(" ") ?? expect.unreachable();
   const script = `printf '%s\\n' ${line.replaceAll("/path/to/mesh", '"$0"')}`;
   const expanded = await run("bash", ["-c", script, scratch]);
   expect(expanded.trimEnd().split("\n").sort()).toEqual(tarballsFor(needed));

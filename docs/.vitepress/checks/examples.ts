@@ -33,6 +33,7 @@ export async function exampleProblems(examples: readonly Example[]): Promise<str
 function compile(files: ReadonlyMap<string, Example>): string[] {
   const program = ts.createProgram([...files.keys()], {
     strict: true,
+    noUncheckedIndexedAccess: true,
     skipLibCheck: true,
     target: ts.ScriptTarget.ES2025,
     module: ts.ModuleKind.NodeNext,

@@ -8,7 +8,7 @@ import { fetchText, freeAddress, startService } from "./services.ts";
 
 export interface Example {
   readonly title: string;
-  /** The README's `npm install` command. */
+  /** The README's `npm install` commands that it needs. */
   readonly install: string;
   /** Runs it in a project that has what `install` names. */
   check(project: Project): Promise<void>;
@@ -22,12 +22,12 @@ const CHECKS = {
 
 /** The examples of a README in which `release:prepare` has replaced the tarballs by names. */
 export function examplesOf(readme: string): readonly Example[] {
-  const [install = "", ...others] = readme.match(/^npm install .*/gm) ?? [];
-  assert.match(install, /^npm install @/);
-  assert.deepEqual(others, [], "the README has one install command");
+  const commands = readme.match(/^npm install @.*/gm) ?? [];
+  assert.equal(commands.length, 2, "the README installs the pure packages, and then the others");
   return Object.entries(CHECKS).map(([title, check]) => {
     const section = readme.split(/^## /m).find((part) => part.startsWith(`${title}\n`)) ?? "";
     const [code] = /(?<=^```\w+\n).*?(?=^```)/ms.exec(section) ?? assert.fail(`no ${title}`);
+    const install = commands.slice(0, check === checkPure ? 1 : 2).join("\n");
     return { title, install, check: (project) => check(project, code, section) };
   });
 }

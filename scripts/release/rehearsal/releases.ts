@@ -8,7 +8,7 @@ import { type Project, withVariables } from "./checks.ts";
 import type { Registry } from "./registry.ts";
 
 /** The sections of the page whose commands are rehearsed. */
-export type Section = "The first release" | "The second release";
+export type Section = "The first release" | "The other packages" | "The second release";
 
 /**
  * What a local registry cannot do. The user is logged in already, and `npm trust` only checks its
@@ -51,20 +51,25 @@ export async function cloneForRelease(parent: Project, registry: Registry): Prom
   return clone;
 }
 
-/** Runs a section's steps, and rejects at the first failure. `trustPath` leads to a recent npm. */
+/**
+ * Runs a section's steps and returns their output, or rejects at the first failure. `trustPath`
+ * leads to a recent npm.
+ */
 export async function followSection(
   clone: Project,
   section: Section,
   trustPath: string,
-): Promise<void> {
+): Promise<string> {
+  let output = "";
   const page = readFileSync(join(clone.cwd, "docs/internals/releasing.md"), "utf8");
   for (const commands of commandsOf(page, section)) {
     const startedAt = performance.now();
     const args = ["-euo", "pipefail", "-c", `${STAND_INS}\n${commands}`];
-    await run("bash", args, withVariables(clone, { TRUST_PATH: trustPath }));
+    output += await run("bash", args, withVariables(clone, { TRUST_PATH: trustPath }));
     const seconds = Math.round((performance.now() - startedAt) / 1000);
     console.log(`ok   ${commands.split("\n")[0]} … (${seconds} s)`);
   }
+  return output;
 }
 
 /** The code blocks of a section, without the page's first, which sets the variables. */
@@ -94,10 +99,18 @@ export async function checkFirstTag(clone: Project, names: readonly string[]): P
   const { version, output } = await publishTag(
     withVariables(clone, { npm_config_userconfig: anonymous }),
   );
-  assert.deepEqual(
-    output.match(/\S+(?= is already published)/g),
-    names.map((name) => `${name}@${version}`),
-  );
+  checkOutput(output, version, { published: [], skipped: names });
+}
+
+/** A release's output reports exactly these packages, in this order. */
+export function checkOutput(
+  output: string,
+  version: string,
+  names: { readonly published: readonly string[]; readonly skipped: readonly string[] },
+): void {
+  const idOf = (name: string): string => `${name}@${version}`;
+  assert.deepEqual(output.match(/(?<=^\+ )@\S+/gm) ?? [], names.published.map(idOf));
+  assert.deepEqual(output.match(/\S+(?= is already published)/g) ?? [], names.skipped.map(idOf));
 }
 
 /** Commits a changeset for one package, as a change between two releases does. */
@@ -113,10 +126,7 @@ export async function checkSecondTag(clone: Project, names: readonly string[]): 
   // Installs what the new lock file needs, which the rehearsal's registry could not supply.
   await run(process.execPath, ["scripts/bootstrap.mjs"], clone);
   const { version, output } = await publishTag(clone);
-  assert.deepEqual(
-    output.match(/(?<=^\+ )\S+/gm),
-    names.map((name) => `${name}@${version}`),
-  );
+  checkOutput(output, version, { published: names, skipped: [] });
 }
 
 /** Runs the release workflow's last step for the pushed tag, which must be on the pushed `main`. */
