@@ -8,11 +8,12 @@ import {
   type TypeDocOptions,
 } from "typedoc";
 import type { PluginOptions } from "typedoc-plugin-markdown";
-import { apiGroups, groupProblems, isGrouped, namesIn } from "./api-groups.ts";
+import { API_INDEX, groupProblems, groupsByPage, isGrouped, namesIn } from "./api-groups.ts";
 import { entryPoints } from "./entry-points.ts";
 import { root } from "./markdown.ts";
 
 const out = join(root, "docs/reference/api/generated");
+const apiGroups = groupsByPage(readFileSync(join(root, API_INDEX), "utf8"));
 const options: TypeDocOptions & PluginOptions = {
   plugin: ["typedoc-plugin-markdown"],
   entryPoints: entryPoints.map(({ source }) => source),
@@ -67,7 +68,7 @@ function groupsOf(module: DeclarationReflection): ReflectionGroup[] {
   const exported = all.map(({ name }) => name);
   const problems = groupProblems(groups, exported);
   if (problems.length > 0) {
-    const help = "help: the groups are in docs/.vitepress/api-groups.ts";
+    const help = `help: the groups are in ${API_INDEX}`;
     throw new Error([...problems.map((problem) => `${module.name}: ${problem}`), help].join("\n"));
   }
   return Object.entries(groups).map(([title, names]) => {

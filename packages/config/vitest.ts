@@ -21,6 +21,7 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
   scripts: [
     "declarations",
     "boundaries",
+    "build-a-scheduler",
     "examples",
     "not-built",
     "optional-peers",

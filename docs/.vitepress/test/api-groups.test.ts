@@ -1,8 +1,13 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { groupProblems } from "../api-groups.ts";
+import { groupProblems, groupsByPage } from "../api-groups.ts";
 
 const exported = ["parse", "deal"];
+
+it("reads each page's groups from the index", () => {
+  const index = "# API\n\n- Not: `this`\n\n## cron/tzif\n\n- Main calls: `parse`, `deal`\n";
+  assert.deepEqual(groupsByPage(index), { "cron-tzif": { "Main calls": "`parse`, `deal`" } });
+});
 
 it("accepts groups that list every export once", () => {
   assert.deepEqual(groupProblems({ Main: "parse", Other: "deal" }, exported), []);

@@ -60,11 +60,16 @@ it("reports type errors and failed examples by line, and stops services", async 
     'export const count: number = "one";',
     'throw new Error("wrong result");',
     "({ start: () => setInterval(() => {}, 100) }).start();",
+    "export const first: number = [1][0];",
   ];
   const page = parsePage("a.md", blocks.map((code) => `\`\`\`ts\n${code}\n\`\`\`\n`).join(""));
   assert.deepEqual(
     (await exampleProblems(page.examples)).map((problem) => problem.split("\n")[0]),
-    ["a.md:2: Type 'string' is not assignable to type 'number'.", "a.md:4: the example failed"],
+    [
+      "a.md:2: Type 'string' is not assignable to type 'number'.",
+      "a.md:11: Type 'number | undefined' is not assignable to type 'number'.",
+      "a.md:4: the example failed",
+    ],
   );
 });
 
