@@ -150,8 +150,8 @@ function readFields(
     readField(part, dialect.fields[index] as FieldRule, dialect, addNote),
   );
   if (read.includes(undefined)) return undefined;
-  // A fixed time runs exactly once at a clock change. The search takes a dialect's time for
-  // fixed if neither its minute nor its hour contains `*`, so remove or add a `*` to agree with the dialect.
+  // A fixed time runs exactly once at a clock change. The search takes a dialect's time for fixed
+  // if neither its minute nor its hour contains `*`, so remove or add one as the dialect requires.
   const [minute, hour] = parts as readonly [Part, Part];
   const hours = read[1] as readonly number[];
   const fixed = dialect.isFixedTime?.(minute.text, hour.text, hours);
