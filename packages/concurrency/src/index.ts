@@ -11,7 +11,7 @@
 // says when the created runs start. `flow/` is independent of schedules: it decides how many queued
 // Jobs may start within their limits.
 
-export type { Diagnostic, Instant } from "@mesh/input";
+export type { Diagnostic, Instant, When } from "@mesh/input";
 export {
   type ClockRecovery,
   type DecidedRow,

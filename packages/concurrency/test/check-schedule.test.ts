@@ -89,9 +89,6 @@ describe("clock changes within a year (C8, C9)", () => {
   it("without `now` clock changes are not checked: time is an argument", () => {
     const spec = { name: "nightly", schedule: "30 2 * * *", ...literal };
     expect(checkSchedule(spec)).toEqual([]);
-    expect(() => checkSchedule(spec, { now: new Date(now) as unknown as number })).toThrow(
-      "pass now.getTime()",
-    );
   });
 });
 

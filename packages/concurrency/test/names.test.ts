@@ -70,7 +70,7 @@ describe("names of runs (D10)", () => {
     expect(() => backfillName("report", id, 0)).toThrow(message);
   });
 
-  it.each([[Number.NaN], [1.5], [253_402_300_800_000], ["0"], [new Date(0)]])(
+  it.each([[Number.NaN], [1.5], [253_402_300_800_000], ["0"], [new Date(Number.NaN)]])(
     "the instant %j is refused",
     (instant) => {
       expect(() => occurrenceName("report", instant as number)).toThrow(/^at must be/);

@@ -126,7 +126,7 @@ describe("specs (D1)", () => {
     [{ ...good, dst: "once" }, "shape.enum", "/dst", "must be one of Literal, Once"],
     [{ ...good, missed: "Newest" }, "shape.enum", "/missed", "must be one of All, Latest, None"],
     [
-      { ...good, concurrencyPolicy: null },
+      { ...good, concurrencyPolicy: false },
       "shape.enum",
       "/concurrencyPolicy",
       "must be one of Allow, Forbid, Replace, Skip, Queue, Supersede",

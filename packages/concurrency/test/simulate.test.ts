@@ -159,7 +159,7 @@ describe("what would happen", () => {
     [{ runSeconds: -1 }, "runSeconds must be 0 or more, found -1"],
     [{ runSeconds: "1" }, "runSeconds must be a number of seconds"],
     [{ stopSeconds: Number.POSITIVE_INFINITY }, "stopSeconds must be 0 or more"],
-    [{ limit: 0 }, "limit must be 1 or more, found 0"],
+    [{ limit: -1 }, "limit must be 0 or more, found -1"],
   ])("%j is refused", (change, message) => {
     const options = { through: at("13:00"), runSeconds: 1, ...change };
     expect(() => simulate(schedule(), options as Parameters<typeof simulate>[1])).toThrow(message);

@@ -1,5 +1,6 @@
 import { argumentRangeError, argumentTypeError } from "./argument-error.ts";
 import { quote } from "./diagnostic.ts";
+import { toEpochMs } from "./when.ts";
 
 // Each check returns its value, or throws an error that names the argument. They run on hot paths,
 // so they test only what JavaScript would otherwise coerce into a wrong result.
@@ -22,8 +23,9 @@ export function checkOptions<T>(options: T, field: string): T {
 
 /** Throws if the options have one of these fields and the spec lacks it: it would be ignored. */
 export function checkMisplaced(spec: object, options: object, fields: readonly string[]): void {
+  const has = (map: object, name: string): boolean => (Object(map)[name] ?? null) !== null;
   for (const name of fields) {
-    if (Object(options)[name] === undefined || Object(spec)[name] !== undefined) continue;
+    if (!has(options, name) || has(spec, name)) continue;
     throw argumentTypeError(`${name} belongs in the spec, which is the first argument`);
   }
 }
@@ -45,11 +47,28 @@ export function checkNumber(value: unknown, argument: string): number {
   throw wrongArgument(value, argument, "a number");
 }
 
-/** Accepts epoch milliseconds. Unlike `checkInstant`, also fractions and `Infinity` for "never". */
+/** An id or a seed as text. A number, as a database returns it, is the same as its digits. */
+export function checkId(value: unknown, argument: string): string {
+  if (typeof value === "string" && value !== "") return value;
+  if (typeof value === "bigint" || Number.isFinite(value)) return String(value);
+  throw wrongArgument(value, argument, "a non-empty string or a number");
+}
+
+/**
+ * The epoch milliseconds of a `When`. Unlike `checkInstant`, it accepts fractions, and `Infinity`
+ * for "never".
+ */
+export function checkWhen(value: unknown, argument: string): number {
+  const at = toEpochMs(value);
+  if (isNumber(at)) return at;
+  throw wrongArgument(at, argument, "epoch milliseconds, a Date, an Instant or a ZonedDateTime");
+}
+
+/** Like {@link checkWhen}, for stored data: it accepts only a number. */
 export function checkTime(value: unknown, argument: string): number {
   // Without a call of `isNumber`, V8 inlines this check into a Job's transition.
   if (typeof value === "number" && !Number.isNaN(value)) return value;
-  throw wrongTime(value, argument);
+  throw wrongArgument(value, argument, "epoch milliseconds");
 }
 
 /** Accepts an object whose named fields pass {@link checkTime}. */
@@ -64,30 +83,14 @@ export function checkTimes<T>(
     required.find((name) => !isNumber(value[name])) ??
     optional.find((name) => value[name] !== undefined && !isNumber(value[name]));
   if (field === undefined) return value;
-  throw wrongTime(value[field], `${argument}.${field}`);
-}
-
-/** The error for a value that is not epoch milliseconds, with its conversion if it has one. */
-export function wrongTime(value: unknown, argument: string): Error {
-  let found = quote(value);
-  if (Object.prototype.toString.call(value) === "[object Date]") {
-    found = `a Date: pass ${argument}.getTime()`;
-  } else if ("epochMilliseconds" in Object(value)) {
-    found = `a Temporal value: pass ${argument}.epochMilliseconds`;
-  }
-  return wrongArgument(value, argument, "epoch milliseconds", found);
+  throw wrongArgument(value[field], `${argument}.${field}`, "epoch milliseconds");
 }
 
 function isNumber(value: unknown): value is number {
   return typeof value === "number" && !Number.isNaN(value);
 }
 
-function wrongArgument(
-  value: unknown,
-  argument: string,
-  wanted: string,
-  found: string = quote(value),
-): Error {
+function wrongArgument(value: unknown, argument: string, wanted: string): Error {
   const error = Number.isNaN(value) ? argumentRangeError : argumentTypeError;
-  return error(`${argument} must be ${wanted}, found ${found}`);
+  return error(`${argument} must be ${wanted}, found ${quote(value)}`);
 }

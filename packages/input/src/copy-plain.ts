@@ -59,11 +59,13 @@ export function copyPlain(value: unknown): Plain {
 
 /**
  * A copy of plain data, with all the problems that `check` finds in it. If the value is not plain
- * data, that is the only problem and `copy` is `undefined`.
+ * data, that is the only problem and `copy` is `undefined`. `prepare` replaces the copy before the
+ * check.
  */
 export function readPlain(
   value: unknown,
   check: Check,
+  prepare?: (copy: unknown) => unknown,
 ): { readonly copy: unknown; readonly problems: Diagnostic[] } {
   const plain = copyPlain(value);
   const problems: Diagnostic[] = [];
@@ -72,8 +74,9 @@ export function readPlain(
     problems.push(problem(code, pointerTo(path), message, more));
     return { copy: undefined, problems };
   }
-  check(plain.value, "", problems);
-  return { copy: plain.value, problems };
+  const copy = prepare ? prepare(plain.value) : plain.value;
+  check(copy, "", problems);
+  return { copy, problems };
 }
 
 /** A path as a JSON pointer (RFC 6901), such as `/tasks/0/id`. */

@@ -1,5 +1,6 @@
 export { argumentRangeError, argumentTypeError } from "./argument-error.ts";
 export {
+  checkId,
   checkList,
   checkMisplaced,
   checkNumber,
@@ -8,6 +9,7 @@ export {
   checkString,
   checkTime,
   checkTimes,
+  checkWhen,
 } from "./arguments.ts";
 export { formatDiagnostic, type SourceDiagnostic } from "./code-frame.ts";
 export { copyPlain, type Path, pointerTo, readPlain, setOwn } from "./copy-plain.ts";
@@ -24,6 +26,7 @@ export {
 } from "./known-values.ts";
 export { isLabel } from "./label.ts";
 export { editDistance, foldWord, nearestName, renameHelp } from "./nearest-name.ts";
+export { type Nullable, withoutNulls } from "./nulls.ts";
 export { type ParsedInstant, parseInstant } from "./parse-instant.ts";
 export { isPathWithin } from "./path-within.ts";
 export { isCredentialName, mentionsCredential } from "./secret-names.ts";

@@ -1,5 +1,5 @@
 import { argumentRangeError } from "./argument-error.ts";
-import { wrongTime } from "./arguments.ts";
+import { checkWhen } from "./arguments.ts";
 import { problem, quote } from "./diagnostic.ts";
 import type { Check } from "./shape.ts";
 
@@ -19,17 +19,17 @@ export function isInstant(value: unknown): value is Instant {
 }
 
 /**
- * The value itself if it is an instant. Otherwise throws a `TypeError` or `RangeError` that names
- * the argument and says what to pass.
+ * The instant of a `When`. For any other value, throws a `TypeError` or `RangeError` that names the
+ * argument and says what to pass.
  */
 export function checkInstant(value: unknown, argument: string): Instant {
-  if (typeof value !== "number") throw wrongTime(value, argument);
-  if (!isInstant(value)) {
+  const at = typeof value === "number" ? value : checkWhen(value, argument);
+  if (!isInstant(at)) {
     const range = "whole milliseconds within the years 0000 to 9999";
-    throw argumentRangeError(`${argument} must be ${range}, found ${value}`);
+    throw argumentRangeError(`${argument} must be ${range}, found ${at}`);
   }
   // JSON has no minus zero, so it becomes an ordinary zero here and not only after storing.
-  return value === 0 ? 0 : value;
+  return at === 0 ? 0 : at;
 }
 
 export const instant: Check = (value, pointer, problems) => {

@@ -10,7 +10,7 @@
 //
 // Start with `model/job.ts` for the state, then `lifecycle/transition.ts` for the events.
 
-export type { Diagnostic, Instant, Position } from "@mesh/input";
+export type { Diagnostic, Instant, Position, When } from "@mesh/input";
 export { archiveTasks } from "./lifecycle/archive.ts";
 export { type Creation, createJob } from "./lifecycle/create.ts";
 export { type JobEffect, pendingEffects } from "./lifecycle/effect.ts";

@@ -14,7 +14,7 @@ export {
 } from "./model/spec.ts";
 export { fitText, MAX_MESSAGE_BYTES, wholeMs } from "./parse/bounds.ts";
 export { checkUnusedDelays, MAX_DELAYS } from "./parse/delay-list.ts";
-export { shapesOfRetries } from "./parse/spec.ts";
+export { shapesOfRetries, withoutNullSettings } from "./parse/spec.ts";
 export {
   attemptDeadlineOf,
   attemptLimits,

@@ -203,7 +203,7 @@ describe("a spec that is wrong", () => {
     ["a limit above", { backoffLimit: 10_001 }, "limit.range /backoffLimit"],
     ["a fraction as limit", { backoffLimit: 0.5 }, "shape.type /backoffLimit"],
     ["a string as limit", { backoffLimit: "1" }, "shape.type /backoffLimit"],
-    ["null as limit", { backoffLimit: null }, "shape.type /backoffLimit"],
+    ["false as limit", { backoffLimit: false }, "shape.type /backoffLimit"],
     ["no number as limit", { backoffLimit: Number.NaN }, "shape.type /backoffLimit"],
     ["the shortest deadline", { activeDeadlineSeconds: 1 }, ""],
     ["the longest deadline", { activeDeadlineSeconds: 1e9 }, ""],
@@ -392,7 +392,7 @@ describe("a programming mistake", () => {
   it.each<[string, object, ErrorConstructor | RangeErrorConstructor]>([
     ["now", { now: Number.NaN }, RangeError],
     ["now", { now: 8.64e15 + 1 }, RangeError],
-    ["now", { now: new Date(0) }, TypeError],
+    ["now", { now: "2026-10-13" }, TypeError],
     ["jobId", { jobId: "" }, TypeError],
     ["namespace", { namespace: "" }, TypeError],
     ["taskId", { taskId: "" }, TypeError],

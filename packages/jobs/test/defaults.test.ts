@@ -36,7 +36,7 @@ it.each<[object, object, object]>([
   expect(mergeDefaults(merged, defaults)).toEqual(merged);
 });
 
-it.each<object>([{ failurePolicy: null }, policy(undefined, 1), policy([null], 1)])(
+it.each<object>([{ failurePolicy: false }, policy(undefined, 1), policy([null], 1)])(
   "the invalid %j is left for createJob to refuse",
   (job) => {
     const spec = mergeDefaults({ name: "a", ...job }, { countsLost: true });

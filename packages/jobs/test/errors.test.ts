@@ -139,7 +139,7 @@ describe("an error", () => {
     expect(show("x".repeat(1000))).toMatch(/, found "x{56}\.\.\.$/);
     expect(show([1])).toContain("found a list");
     expect(show({})).toContain("found a map");
-    expect(show(null)).toContain("found null");
+    expect(show(false)).toContain("found false");
     expect(create({ name: "a", run: () => 1 }).message).toContain("found a function");
   });
 

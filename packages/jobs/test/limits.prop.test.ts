@@ -212,7 +212,7 @@ describe("the retries of any policy (J4, J6, J7)", () => {
           const isTooLate = elapsedMs + delayMs >= deadlineMs;
           const reason = entry.reason ?? (isTooLate ? "deadlineExceeded" : undefined);
           deepStrictEqual(
-            nextRetry(policy, { failures: index + 1, now, createdAt, ...given }),
+            nextRetry(policy, { failures: index + 1, now, createdAt, exitCode: 1, ...given }),
             reason
               ? { retry: false, reason }
               : { retry: true, at: now + delayMs, delaySeconds: delayMs / 1000 },

@@ -84,10 +84,7 @@ describe("nextRetry", () => {
     const policy = { backoffLimit: 1, backoff: tenSeconds };
     const permanent = nextRetry(policy, { ...first, isPermanent: true });
     expect(permanent).toEqual({ retry: false, reason: "failurePolicy" });
-    expect(nextRetry(policy, { ...first, retryAfterMs: null as never })).toHaveProperty(
-      "at",
-      10_000,
-    );
+    expect(nextRetry(policy, { ...first, retryAfterMs: null })).toHaveProperty("at", 10_000);
   });
 
   it("takes an unlimited count and a deadline with a fraction", () => {
@@ -117,10 +114,10 @@ describe("nextRetry", () => {
     [{}, { ...first, failures: 0 }, "/failures"],
     [{}, { ...first, failures: "1" }, "/failures"],
     [{}, { failures: 1 }, "/now"],
-    [{}, { ...first, now: new Date(0) }, "/now"],
+    [{}, { ...first, now: new Date(Number.NaN) }, "/now"],
     [{}, { ...first, now: Number.NaN }, "/now"],
     [{}, { ...first, createdAt: "2026-10-13" }, "/createdAt"],
-    [{}, { ...first, seed: 0.5 }, "/seed"],
+    [{}, { ...first, seed: Number.NaN }, "seed must be"],
     [{}, { ...first, retryAfter: 1 }, "write retryAfterMs"],
     [{}, { ...first, retryAfterSeconds: 1 }, "write retryAfterMs"],
     [{}, { ...first, delayMs: 1 }, "write retryAfterMs"],

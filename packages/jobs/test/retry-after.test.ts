@@ -52,10 +52,10 @@ describe("parseRetryAfter", () => {
     );
   });
 
-  it("refuses all headers in place of the value, and a time that is not a number", () => {
+  it("refuses all headers in place of the value, and a value that is not a time", () => {
     const headers = new Headers({ "retry-after": "30" });
     expect(() => parseRetryAfter(headers as never, now)).toThrow(/the value of Retry-After/);
-    expect(() => parseRetryAfter("30", new Date(now) as never)).toThrow(/now\.getTime\(\)/);
+    expect(() => parseRetryAfter("30", "now" as never)).toThrow(/now must be/);
     expect(() => parseRetryAfter("30", undefined as never)).toThrow(/now must be/);
   });
 

@@ -35,7 +35,7 @@ const action = fc.constantFrom("Ignore", "Ignore", "Count", "Fail");
 const onExitCodes = fc.oneof(fc.record({ in: codes }, plain), fc.record({ notIn: codes }, plain));
 const onReasons = fc.uniqueArray(reasons, { minLength: 1, maxLength: 2 });
 const rules: fc.Arbitrary<FailureRule> = fc.oneof(
-  // `nextRetry` assumes exit code 1, which the other rules seldom ignore.
+  // `isLastAttempt` assumes exit code 1, which the other rules seldom ignore.
   fc.constant<FailureRule>({ action: "Ignore", onExitCodes: { in: [1] } }),
   fc.record({ action, onExitCodes }, plain),
   fc.record({ action, onReasons }, plain),

@@ -7,7 +7,6 @@ import {
   isTerminalTask,
   type JobPolicy,
   type JobState,
-  type NextRetryOptions,
   nextRetry,
   parseJobEvent,
   parseJobState,
@@ -15,7 +14,7 @@ import {
   type TransitionEvent,
   transitionJob,
 } from "../src/index.ts";
-import { CURRENT, events, policies, retryOptions } from "./well-typed.ts";
+import { CURRENT, events, policies, type RetryOptions, retryOptions } from "./well-typed.ts";
 
 type State = JobState<JobPolicy>;
 
@@ -51,12 +50,13 @@ it("a value that compiles is accepted, or is refused by its field's name (J3, J4
 });
 
 /** Fails each attempt until the Job ends, and asks `nextRetry` each time. */
-function expectSameRetries(first: State, policy: JobPolicy, options: NextRetryOptions): void {
-  const { retryAfterMs, isPermanent } = options;
+function expectSameRetries(first: State, policy: JobPolicy, options: RetryOptions): void {
+  const { retryAfterMs, isPermanent, exitCode, reason } = options;
+  const ending = { status: "failed", retryAfterMs, isPermanent, exitCode, reason } as const;
   let state = first;
   let now = Math.max(options.now, first.job.createdAt);
   for (let failures = 1; failures <= 20 && now < 1e14; failures += 1) {
-    state = apply(state, { ...reportOf(state, now), status: "failed", retryAfterMs, isPermanent });
+    state = apply(state, { ...reportOf(state, now), ...ending });
     const start = assignableAt(state);
     if (start !== undefined && start < 1e14) {
       state = transitionJob(state, { type: "timeReached", at: start }).state ?? ended(state);

@@ -119,8 +119,22 @@ export const policies: fc.Arbitrary<JobPolicy> = recordOf<JobPolicy & { handler?
   ),
 });
 
+/** The options of `nextRetry` with the types that a report and a state have too. */
+export interface RetryOptions extends NextRetryOptions {
+  readonly now: number;
+  readonly createdAt?: number | undefined;
+  readonly seed?: string | undefined;
+  readonly retryAfterMs?: number | undefined;
+  readonly isPermanent?: boolean | undefined;
+  readonly exitCode: number;
+  readonly reason?: FailureReason | undefined;
+}
+
 /** The `failures` and the `now` of later failures come from the Job. */
-export const retryOptions: fc.Arbitrary<NextRetryOptions> = recordOf<NextRetryOptions>({
+export const retryOptions: fc.Arbitrary<RetryOptions> = recordOf<RetryOptions>({
+  exitCode: number(0, 2),
+  reason: optional(fc.constantFrom("nodeLost", "outOfMemory")),
+  earlierFailures: fc.constant(undefined),
   failures: fc.constant(1),
   now: time,
   createdAt: time,

@@ -1,20 +1,20 @@
-import { checkInstant, type Instant } from "@mesh/input";
+import { checkInstant, type Instant, type When } from "@mesh/input";
 import { resetCheckpoint } from "../edit/schedule.ts";
-import type { Decision, Outcome } from "../model/decision.ts";
+import type { Decision } from "../model/decision.ts";
 import type { Interval } from "../model/interval.ts";
 import { baseOf, type ScheduleState } from "../model/state.ts";
-import { checkDecision, checkRows, checkState } from "../parse/arguments.ts";
+import { checkDecision, checkState, readRows } from "../parse/arguments.ts";
 
 /**
  * A row of a ledger, the stored history of a schedule's outcomes: what happened to one occurrence,
  * or to several in a row. An instant or an interval without an `outcome` stands for occurrences
  * that ran or were skipped.
  */
-export type DecidedRow =
-  | Instant
-  | Interval
-  | Pick<Extract<Outcome, { outcome: "create" }>, "outcome" | "at">
-  | (Interval & { readonly outcome: "skip" | "supersede" | "expire" });
+export type DecidedRow<Time = Instant> =
+  | Time
+  | Interval<Time>
+  | { readonly outcome: "create"; readonly at: Time }
+  | (Interval<Time> & { readonly outcome: "skip" | "supersede" | "expire" });
 
 /** The result of {@link recoverClock}. */
 export interface ClockRecovery {
@@ -46,15 +46,15 @@ const KEPT_INTERVALS = 64;
  */
 export function recoverClock(
   state: ScheduleState,
-  options: { readonly now: Instant; readonly decided: readonly DecidedRow[] },
+  options: { readonly now: When; readonly decided: readonly DecidedRow<When>[] },
 ): ClockRecovery {
   checkState(state);
   const now = checkInstant(options?.now, "now");
-  checkRows(options.decided, "decided");
+  const rows = readRows(options.decided, "decided");
   const base = baseOf(state);
   const isAhead = base > now;
   const from = isAhead ? now : base;
-  const decided = options.decided.flatMap((row) => decidedAfter(row, from));
+  const decided = rows.flatMap((row) => decidedAfter(row, from));
   if (isAhead) {
     return { schedule: resetCheckpoint(state, { at: now }).schedule, decided, aheadUntil: base };
   }
@@ -77,13 +77,12 @@ export function recoverClock(
  * repeats one.
  */
 export function rememberDecided(
-  decided: readonly Interval[],
+  decided: readonly Interval<When>[],
   decision: Decision,
 ): readonly Interval[] {
-  checkRows(decided, "decided");
+  let next = readRows(decided, "decided") as readonly Interval[];
   checkDecision(decision, "decision");
   const { outcomes, evidence } = decision;
-  let next = decided;
   let through = evidence.baseAt;
   for (const outcome of outcomes) {
     if (outcome.outcome === "hold") break;
@@ -99,7 +98,7 @@ export function rememberDecided(
 /** The occurrences of a row that ran after `from`, or were skipped at their own time. */
 function decidedAfter(row: DecidedRow, from: Instant): readonly (Instant | Interval)[] {
   if (typeof row === "number") return row > from ? [row] : [];
-  if (!("outcome" in row)) return row.lastAt > from ? [intervalOnly(row)] : [];
+  if (!("outcome" in row)) return row.lastAt > from ? [row] : [];
   if (row.outcome === "create") return row.at > from ? [row.at] : [];
   // Occurrences that were skipped together were a backlog that the wrong clock caused, so they may
   // come due again.
@@ -127,8 +126,4 @@ function joinClosest(decided: readonly Interval[]): readonly Interval[] {
   const [a, b] = decided.slice(first, first + 2) as [Interval, Interval];
   const joined = { ...a, lastAt: b.lastAt, count: a.count + b.count, countIsExact: false };
   return [...decided.slice(0, first), joined, ...decided.slice(first + 2)];
-}
-
-function intervalOnly({ firstAt, lastAt, count, countIsExact }: Interval): Interval {
-  return { firstAt, lastAt, count, countIsExact };
 }

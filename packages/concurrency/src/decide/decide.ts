@@ -1,4 +1,4 @@
-import { checkObject, type Diagnostic, type Instant } from "@mesh/input";
+import { checkObject, type Diagnostic, type Instant, type When } from "@mesh/input";
 import type {
   ActiveRun,
   Decision,
@@ -28,7 +28,7 @@ import { addPolicyOutcomes, passedOverIn } from "./policy.ts";
  */
 export function decideSchedule(
   state: ScheduleState,
-  active: readonly ActiveRun[],
+  active: readonly ActiveRun<When | null | undefined>[],
   options: DecideOptions,
 ): Decision {
   return decideFrom(collectEvidence(state, active, options));

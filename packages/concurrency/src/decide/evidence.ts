@@ -1,6 +1,6 @@
 import { engineZones, type ZoneSource } from "@mesh/cron";
-import { checkInstant, type Instant } from "@mesh/input";
-import type { ActiveRun, Evidence } from "../model/decision.ts";
+import { checkInstant, type Instant, type When } from "@mesh/input";
+import type { Evidence } from "../model/decision.ts";
 import type { Interval } from "../model/interval.ts";
 import type { MissedRuns } from "../model/spec.ts";
 import { baseOf, type ScheduleState, spreadOffsetMs } from "../model/state.ts";
@@ -14,17 +14,17 @@ import {
   openWindow,
   type Window,
 } from "../model/window.ts";
-import { checkState, copyDecided, copyNames, copyRuns } from "../parse/arguments.ts";
+import { checkState, copyDecided, copyNames, copyRuns, type GivenRun } from "../parse/arguments.ts";
 
 /** The options of `decideSchedule`. */
 export interface DecideOptions {
-  readonly now: Instant;
+  readonly now: When;
   /** Where time zones are looked up; the data of the JavaScript engine if absent. */
-  readonly zones?: ZoneSource | undefined;
+  readonly zones?: ZoneSource | null | undefined;
   /** Names of active Jobs that this schedule did not create. A run that needs one has to wait. */
-  readonly namesInUse?: readonly string[] | undefined;
+  readonly namesInUse?: readonly string[] | null | undefined;
   /** Occurrences that were decided before and are left out now; `recoverClock` finds them. */
-  readonly decided?: readonly (Instant | Interval)[] | undefined;
+  readonly decided?: readonly (When | Interval<When>)[] | null | undefined;
 }
 
 /**
@@ -43,9 +43,14 @@ export function nextOccurrenceOf(
   const now = checkInstant(options?.now, "now");
   if (state.spec.suspended) return undefined;
   const after = Math.max(now - spreadOffsetMs(state), baseOf(state));
-  const decided = options.decided === undefined ? [] : copyDecided(options.decided);
-  return following(openWindow(state, options.zones, decided), after);
+  const decided = decidedOf(options);
+  return following(openWindow(state, options.zones ?? undefined, decided), after);
 }
+
+const decidedOf = ({
+  decided = null,
+}: Pick<DecideOptions, "decided">): readonly (Instant | Interval)[] =>
+  decided === null ? [] : copyDecided(decided);
 
 const ENGINE_ZONES: ZoneSource = /* @__PURE__ */ engineZones();
 
@@ -55,13 +60,14 @@ type Facts = { -readonly [K in keyof Evidence]: Evidence[K] };
 /** Collects all facts that a decision needs. Only this step reads zone data. */
 export function collectEvidence(
   state: ScheduleState,
-  active: readonly ActiveRun[],
+  active: readonly GivenRun[],
   options: DecideOptions,
 ): Evidence {
   const now = checkInstant(options?.now, "now");
-  const { zones, namesInUse } = options;
+  const zones = options.zones ?? undefined;
+  const { namesInUse = null } = options;
   checkState(state);
-  const decided = options.decided === undefined ? [] : copyDecided(options.decided);
+  const decided = decidedOf(options);
   const baseAt = baseOf(state);
   const facts: Facts = {
     v: 1,
@@ -74,7 +80,7 @@ export function collectEvidence(
     due: [],
     truncated: false,
   };
-  if (namesInUse !== undefined && namesInUse.length !== 0) {
+  if (namesInUse !== null && namesInUse.length !== 0) {
     facts.namesInUse = copyNames(namesInUse);
   }
   if (decided.length > 0) facts.decided = decided;

@@ -1,5 +1,11 @@
 import type { ZoneSource } from "@mesh/cron";
-import { argumentRangeError, argumentTypeError, checkInstant, type Instant } from "@mesh/input";
+import {
+  argumentRangeError,
+  argumentTypeError,
+  checkInstant,
+  type Instant,
+  type When,
+} from "@mesh/input";
 import type { ActiveRun, Decision, Outcome } from "../model/decision.ts";
 import { baseOf, type ScheduleState } from "../model/state.ts";
 import { checkState } from "../parse/arguments.ts";
@@ -38,12 +44,12 @@ const MAX_STEPS = 10_000;
 export function simulate(
   state: ScheduleState,
   options: {
-    from?: Instant | undefined;
-    through: Instant;
+    from?: When | null | undefined;
+    through: When;
     runSeconds: number;
-    stopSeconds?: number | undefined;
-    zones?: ZoneSource | undefined;
-    limit?: number | undefined;
+    stopSeconds?: number | null | undefined;
+    zones?: ZoneSource | null | undefined;
+    limit?: number | null | undefined;
   },
 ): readonly SimulatedStep[] {
   checkState(state);
@@ -51,7 +57,7 @@ export function simulate(
   const runMs = checkSeconds(options.runSeconds, "runSeconds");
   const stopMs = checkSeconds(options.stopSeconds ?? 0, "stopSeconds");
   const limit = options.limit ?? MAX_STEPS;
-  if (!(limit >= 1)) throw argumentRangeError(`limit must be 1 or more, found ${limit}`);
+  if (!(limit >= 0)) throw argumentRangeError(`limit must be 0 or more, found ${limit}`);
   const steps: SimulatedStep[] = [];
   const policy = state.spec.concurrencyPolicy ?? "Allow";
   let schedule = state;

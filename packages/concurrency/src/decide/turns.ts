@@ -4,9 +4,13 @@ import {
   argumentRangeError,
   checkList,
   checkObject,
+  checkOptions,
   checkString,
   checkTimes,
+  checkWhen,
   type Instant,
+  type Nullable,
+  type When,
 } from "@mesh/input";
 import type { Decision } from "../model/decision.ts";
 import { allowsOverlap, type ConcurrencyPolicy, POLICIES } from "../model/spec.ts";
@@ -46,16 +50,20 @@ export interface Turns {
  * decideTurns("Forbid", { active: [], waiting: [{ id: "a" }, { id: "b" }] });
  */
 export function decideTurns(
-  policy: ConcurrencyPolicy | undefined,
-  runs: { readonly active: readonly TurnRun[]; readonly waiting: readonly TurnRun[] },
+  policy: ConcurrencyPolicy | null | undefined,
+  runs: {
+    readonly active: readonly Nullable<TurnRun>[];
+    readonly waiting: readonly Nullable<TurnRun>[];
+  },
 ): Turns {
-  if (policy !== undefined && !POLICIES.includes(policy)) {
+  const concurrencyPolicy = policy ?? "Allow";
+  if (!POLICIES.includes(concurrencyPolicy)) {
     throw argumentRangeError(`policy must be one of ${POLICIES.join(", ")}, found ${policy}`);
   }
   const active = checkRuns(checkObject(runs, "runs").active, "runs.active");
   const waiting = checkRuns(runs.waiting, "runs.waiting");
-  const isSerial = !allowsOverlap({ concurrencyPolicy: policy });
-  const takesTurn = ({ isCatchUp = false }: TurnRun): boolean => isSerial || isCatchUp;
+  const isSerial = !allowsOverlap({ concurrencyPolicy });
+  const takesTurn = ({ isCatchUp }: Nullable<TurnRun>): boolean => isSerial || Boolean(isCatchUp);
   const line = waiting.filter(takesTurn);
   const next = line.find(({ isRequested }) => !isRequested) ?? line[0];
   const holder = active.find((run) => isSerial || (run.isCatchUp && !run.isIdle)) ?? next;
@@ -71,17 +79,13 @@ export function decideTurns(
  */
 export function catchUpRuns(
   decision: Decision,
-  options: { readonly since?: Instant | undefined } = {},
+  options: { readonly since?: When | null | undefined } = {},
 ): readonly string[] {
   const { outcomes, evidence } = checkObject(decision, "decision");
   const created = outcomes.filter((outcome) => outcome.outcome === "create");
   const { now, offsetMs = 0, truncated } = checkTimes(evidence, "decision.evidence", ["now"]);
-  const { since = created.length > 1 ? now : -Infinity } = checkTimes(
-    options,
-    "options",
-    [],
-    ["since"],
-  );
+  const given = checkOptions(options, "since").since;
+  const since = checkWhen(given ?? (created.length > 1 ? now : -Infinity), "options.since");
   const dueAt =
     checkTimes(created.at(-1) ?? { at: now }, "decision.outcomes", ["at"]).at + offsetMs;
   const isOnTime = !truncated && now - dueAt < MINUTE && dueAt > since;
@@ -98,7 +102,10 @@ export function continuesBacklog({ evidence }: Decision, since: Instant | undefi
   return schedule.spec.concurrencyPolicy === "Replace" && dueAt <= (since ?? -Infinity);
 }
 
-function checkRuns(runs: readonly TurnRun[], argument: string): readonly TurnRun[] {
+function checkRuns<Run extends Pick<TurnRun, "id">>(
+  runs: readonly Run[],
+  argument: string,
+): readonly Run[] {
   for (const run of checkList(runs, argument)) checkString(run?.id, `each id in ${argument}`);
   return runs;
 }

@@ -6,7 +6,14 @@ import {
   timetable,
   type ZoneSource,
 } from "@mesh/cron";
-import { checkInstant, checkOptions, type Diagnostic, type Instant } from "@mesh/input";
+import {
+  checkInstant,
+  checkOptions,
+  type Diagnostic,
+  type Instant,
+  type Nullable,
+  type When,
+} from "@mesh/input";
 import type { ScheduleInput, ScheduleSpec } from "../model/spec.ts";
 import { MINUTE } from "../model/window.ts";
 import { inspectSpec } from "../parse/spec.ts";
@@ -17,6 +24,7 @@ const YEAR = 366 * 1440 * MINUTE;
 /**
  * The errors and warnings for a spec, so that you can show them before you store it. Errors come
  * first: `createSchedule` throws for them. An empty list means that there are none.
+ * The spec needs no `name`, so that a form can check its timing alone.
  *
  * Beside the warnings about the expression, there is one for each of these:
  * - an `everySeconds` of whole days with a `timezone`;
@@ -29,15 +37,19 @@ const YEAR = 366 * 1440 * MINUTE;
  * created only with `allowEnded`.
  *
  * @example
- * checkSchedule({ name: "report", schedule: "0 0 1 * 1" }, { now }).map(({ code }) => code);
+ * checkSchedule({ schedule: "0 0 1 * 1" }, { now }).map(({ code }) => code);
  */
 export function checkSchedule(
-  spec: ScheduleInput,
-  options: { readonly now?: Instant | undefined; readonly zones?: ZoneSource | undefined } = {},
+  spec: Nullable<Partial<ScheduleInput>>,
+  options: {
+    readonly now?: When | null | undefined;
+    readonly zones?: ZoneSource | null | undefined;
+  } = {},
 ): readonly Diagnostic[] {
-  const { now, zones = engineZones() } = checkOptions(options, "now");
-  if (now !== undefined) checkInstant(now, "now");
-  const { copy, problems, warnings, recurrence } = inspectSpec(spec, zones);
+  const { now: given = null } = checkOptions(options, "now");
+  const now = given === null ? undefined : checkInstant(given, "now");
+  const zones = options.zones ?? engineZones();
+  const { copy, problems, warnings, recurrence } = inspectSpec(spec, zones, { name: "unnamed" });
   if (problems.length > 0) return [...problems, ...warnings];
   const settings = [...warnings, ...ineffectiveSettings(asWritten(copy, spec), zones)];
   if (now === undefined) return settings;

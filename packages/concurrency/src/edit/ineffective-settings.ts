@@ -1,5 +1,5 @@
 import { localTime, timetable, type ZoneSource } from "@mesh/cron";
-import { type Diagnostic, parseInstant, problem } from "@mesh/input";
+import { type Diagnostic, type Nullable, parseInstant, problem } from "@mesh/input";
 import { hasCycle, type ScheduleInput, type ScheduleSpec } from "../model/spec.ts";
 
 const DAY_SECONDS = 86_400;
@@ -7,8 +7,10 @@ const DAY_MS = DAY_SECONDS * 1000;
 const NUMERIC_OFFSET = /(gmt|utc)? ?[+-]\d\d:?\d\d$/i;
 
 /** The parsed copy with `startAt` as it was written, whose offset shows which date was meant. */
-export const asWritten = (copy: ScheduleSpec, { startAt }: ScheduleInput): ScheduleSpec =>
-  typeof startAt === "string" ? { ...copy, startAt } : copy;
+export const asWritten = (
+  copy: ScheduleSpec,
+  { startAt }: Nullable<Pick<ScheduleInput, "startAt">>,
+): ScheduleSpec => (typeof startAt === "string" ? { ...copy, startAt } : copy);
 
 /** A warning for each valid setting that may not mean what it seems to. `spec` is as written. */
 export function ineffectiveSettings(spec: ScheduleSpec, zones?: ZoneSource): readonly Diagnostic[] {

@@ -1,11 +1,13 @@
 import { checkTiming, type ZoneSource } from "@mesh/cron";
 import {
+  checkId,
   checkInstant,
   checkMisplaced,
-  checkText,
   type Diagnostic,
   type Instant,
+  type Nullable,
   problem,
+  type When,
 } from "@mesh/input";
 import type { Interval } from "../model/interval.ts";
 import type { ScheduleInput, ScheduleSpec } from "../model/spec.ts";
@@ -50,8 +52,8 @@ export interface ScheduleEdit {
 
 /**
  * A new schedule. Its first occurrence is the first one after `now`. The state holds a copy of the
- * spec with its defaults filled in. `uid` is an id that no other schedule has or had. `zones` is
- * where time zones are looked up; the data of the JavaScript engine if absent.
+ * spec with its defaults filled in. `uid` is an id that no other schedule has or had; a number is
+ * stored as its text. `zones` is where time zones are looked up; the engine's data if absent.
  * Throws a `ScheduleSpecError` that lists every problem of the spec with its JSON pointer.
  * A schedule without an occurrence after `now` is refused, unless `allowEnded` is set and it had
  * one before.
@@ -60,21 +62,22 @@ export interface ScheduleEdit {
  * createSchedule({ name: "report", schedule: "0 9 * * 1-5" }, { uid: "s1", now: 1791882000000 });
  */
 export function createSchedule(
-  spec: ScheduleInput,
+  spec: Nullable<ScheduleInput>,
   options: {
-    uid: string;
-    now: Instant;
-    zones?: ZoneSource | undefined;
-    allowEnded?: boolean | undefined;
+    uid: string | number | bigint;
+    now: When;
+    zones?: ZoneSource | null | undefined;
+    allowEnded?: boolean | null | undefined;
   },
 ): ScheduleState {
   const createdAt = checkInstant(options?.now, "now");
-  const uid = checkText(options.uid, "uid");
+  const uid = checkId(options.uid, "uid");
+  const zones = options.zones ?? undefined;
   checkMisplaced(spec, options, ["timezone", "timeZone", "dst", "dialect", "concurrencyPolicy"]);
-  const admitted = admitSpec(spec, { zones: options.zones, suspended: false });
-  refuseUnclearCycle(asWritten(admitted, spec), options.zones);
+  const admitted = admitSpec(spec, { zones, suspended: false });
+  refuseUnclearCycle(asWritten(admitted, spec), zones);
   if (!options.allowEnded) {
-    const problems = checkTiming(admitted, { after: createdAt, zones: options.zones });
+    const problems = checkTiming(admitted, { after: createdAt, zones });
     if (problems.length > 0) throw new ScheduleSpecError(problems);
   }
   const state = { v: 2, uid, spec: admitted, generation: 1, createdAt } as const;
@@ -94,11 +97,11 @@ export function createSchedule(
  */
 export function updateSchedule(
   state: ScheduleState,
-  spec: ScheduleInput,
-  options: { now: Instant; zones?: ZoneSource | undefined },
+  spec: Nullable<ScheduleInput>,
+  options: { now: When; zones?: ZoneSource | null | undefined },
 ): ScheduleEdit {
   checkState(state);
-  const at = { now: checkInstant(options?.now, "now"), zones: options.zones };
+  const at = { now: checkInstant(options?.now, "now"), zones: options.zones ?? undefined };
   const known = adoptDefaults(state);
   // A stored suspension without `suspendedBy` may be a person's, so it stays.
   const suspended = known.spec.suspended === true && known.suspendedBy === undefined;
@@ -139,7 +142,7 @@ export function updateSchedule(
  * The schedule, suspended: nothing is due until it is resumed, also if a later spec omits
  * `suspended`. Idempotent.
  */
-export function suspendSchedule(state: ScheduleState, options: { now: Instant }): ScheduleEdit {
+export function suspendSchedule(state: ScheduleState, options: { now: When }): ScheduleEdit {
   checkState(state);
   const suspendedAt = checkInstant(options?.now, "now");
   if (!state.spec.suspended) return { schedule: { ...withSuspended(state, true), suspendedAt } };
@@ -155,14 +158,18 @@ export function suspendSchedule(state: ScheduleState, options: { now: Instant })
  */
 export function resumeSchedule(
   state: ScheduleState,
-  options: { now: Instant; zones?: ZoneSource | undefined; catchUp?: boolean | undefined },
+  options: {
+    now: When;
+    zones?: ZoneSource | null | undefined;
+    catchUp?: boolean | null | undefined;
+  },
 ): ScheduleEdit {
   checkState(state);
   const now = checkInstant(options?.now, "now");
   if (!state.spec.suspended) return { schedule: state };
   const { suspendedAt: since = -Infinity, ...resumed } = withSuspended(state, false);
   if (options.catchUp) return { schedule: resumed };
-  const edit = passOver(resumed, { since, now, zones: options.zones });
+  const edit = passOver(resumed, { since, now, zones: options.zones ?? undefined });
   return edit.passedOver === undefined ? edit : { ...edit, reason: "suspended" };
 }
 
@@ -189,11 +196,11 @@ export function resetCheckpoint(state: ScheduleState, options: { at: Instant }):
  */
 export function restoreSchedule(
   state: ScheduleState,
-  options: { now: Instant; zones?: ZoneSource | undefined },
+  options: { now: When; zones?: ZoneSource | null | undefined },
 ): ScheduleEdit {
   checkState(state);
   const now = checkInstant(options?.now, "now");
-  const edit = passOver(state, { since: -Infinity, now, zones: options.zones });
+  const edit = passOver(state, { since: -Infinity, now, zones: options.zones ?? undefined });
   return edit.passedOver === undefined ? edit : { ...edit, reason: "restored" };
 }
 

@@ -1,5 +1,12 @@
 import { admitSchedule, describeTiming, localTime, timetable, type ZoneSource } from "@mesh/cron";
-import { checkInstant, checkList, checkObject, checkString, type Instant } from "@mesh/input";
+import {
+  checkInstant,
+  checkList,
+  checkObject,
+  checkString,
+  type Instant,
+  type When,
+} from "@mesh/input";
 import type { ActiveRun, Decision, Outcome, OutcomeReason } from "../model/decision.ts";
 import type { Interval } from "../model/interval.ts";
 import { mayHaveSeconds, type ScheduleSpec } from "../model/spec.ts";
@@ -67,13 +74,16 @@ export function explainReason(
  */
 export function explainDecision(
   decision: Decision,
-  options: { zones?: ZoneSource | undefined; isHypothetical?: boolean | undefined } = {},
+  options: {
+    zones?: ZoneSource | null | undefined;
+    isHypothetical?: boolean | null | undefined;
+  } = {},
 ): string {
   checkDecision(decision, "decision");
   const { evidence, outcomes, stopRunIds, wake } = decision;
   const { schedule, now, baseAt, active, due, truncated } = evidence;
   const { name, timezone = "UTC", suspended } = schedule.spec;
-  const when = (at: Instant): string => formatInZone(at, timezone, options.zones);
+  const when = (at: Instant): string => formatInZone(at, timezone, options.zones ?? undefined);
   const words = options.isHypothetical ? hypotheticalVerbs : verbs;
   const checkpoint = schedule.lastScheduleAt;
   const lines = [
@@ -119,14 +129,14 @@ function explainPolicy({ schedule, evidence }: Decision): string {
  */
 export function explainOccurrence(
   decisions: readonly Decision[],
-  at: Instant,
-  options: { zones?: ZoneSource | undefined } = {},
+  at: When,
+  options: { zones?: ZoneSource | null | undefined } = {},
 ): string | undefined {
   for (const [i, decision] of checkList(decisions, "decisions").entries()) {
     checkDecision(decision, `decisions[${i}]`);
   }
-  checkInstant(at, "at");
-  const { zones } = options;
+  const askedAt = checkInstant(at, "at");
+  const zones = options.zones ?? undefined;
   const newest = decisions.reduce<Decision | undefined>(
     (last, next) => (last !== undefined && last.evidence.now > next.evidence.now ? last : next),
     undefined,
@@ -135,10 +145,10 @@ export function explainOccurrence(
   // The spec may have been edited since: the first decision after `at` has the one that applied.
   const { evidence: then } = decisions.reduce(
     (best, next) =>
-      next.evidence.now >= at && next.evidence.now < best.evidence.now ? next : best,
+      next.evidence.now >= askedAt && next.evidence.now < best.evidence.now ? next : best,
     newest,
   );
-  const minute = resolveOccurrence(specAt(then.schedule, at), at, options);
+  const minute = resolveOccurrence(specAt(then.schedule, askedAt), askedAt, { zones });
   const found = decisions
     // The range of an outcome can span a suspension, whose occurrences are not part of it.
     .filter(

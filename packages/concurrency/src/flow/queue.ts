@@ -82,6 +82,7 @@ export function decideWait(facts: WaitFacts): {
   const { reason, until } = decideStarts(facts);
   const { limits, group, dueAt, workers, now } = facts;
   checkTime(dueAt, "dueAt");
+  checkTime(now, "now");
   checkWorkers(workers);
   if (dueAt > now) return { reason: checkString(facts.delay, "delay"), until: dueAt };
   if (reason !== "paused") {

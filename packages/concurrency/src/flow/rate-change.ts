@@ -1,4 +1,4 @@
-import { checkNumber, checkTime, type Instant } from "@mesh/input";
+import { checkNumber, checkTime, type Instant, toEpochMs } from "@mesh/input";
 import { type GroupLimits, limitsOfGroup } from "./group-limits.ts";
 import type { FlowLimits } from "./limits.ts";
 import { checkStarts } from "./starts.ts";
@@ -44,7 +44,7 @@ export function carryStarts(
   checkTime(now, "now");
   const carried = new Map<string, CountedStarts>();
   for (const start of starts) {
-    const expiresAt = Math.ceil(newExpiry(start.expiresAt, change, now));
+    const expiresAt = Math.ceil(newExpiry(toEpochMs(start.expiresAt), change, now));
     if (expiresAt <= now) continue;
     const groupKey = change.to.perGroup ? start.groupKey : "";
     const key = `${expiresAt} ${groupKey}`;

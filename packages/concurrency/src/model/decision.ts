@@ -86,9 +86,9 @@ export interface Evidence {
 }
 
 /** A run of a schedule that has not finished. */
-export interface ActiveRun {
+export interface ActiveRun<Time = Instant> {
   readonly id: string;
   /** `stopping` means that the Job has ended or is deleted, but its container may still run. */
   readonly status: "pending" | "running" | "stopping";
-  readonly occurrenceAt?: Instant;
+  readonly occurrenceAt?: Time;
 }

@@ -24,8 +24,9 @@ export function occurrenceName(scheduleName: string, at: Instant): string {
  * to `s59`, for the second of the occurrence. Empty for an occurrence on a whole minute.
  */
 export function secondsSuffix(at: Instant): string {
-  if (checkInstant(at, "at") % 60_000 === 0) return "";
-  return `s${twoDigits(new Date(at).getUTCSeconds())}`;
+  const instant = checkInstant(at, "at");
+  if (instant % 60_000 === 0) return "";
+  return `s${twoDigits(new Date(instant).getUTCSeconds())}`;
 }
 
 /**

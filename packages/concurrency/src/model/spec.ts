@@ -1,5 +1,5 @@
 import type { Recurrence, Timing } from "@mesh/cron";
-import { checkObject, type Instant } from "@mesh/input";
+import { checkObject, type When } from "@mesh/input";
 
 /**
  * What to do if an occurrence comes due while a run is active. `Allow`: start the new run as well.
@@ -54,14 +54,14 @@ export interface ScheduleSpec extends Timing {
   readonly failedJobsHistoryLimit?: number | undefined;
 }
 
-/** A spec as you write it: an interval needs no `schedule`, and a bound can be a `Date`. */
+/** A spec as you write it: an interval needs no `schedule`, and a bound can be any time. */
 export interface ScheduleInput extends Omit<ScheduleSpec, "schedule" | "startAt" | "endAt"> {
   /** A cron expression. Set either this or `everySeconds`. */
   readonly schedule?: string | undefined;
   /** The inclusive lower bound of occurrences. A string needs a UTC offset. */
-  readonly startAt?: Date | { readonly epochMilliseconds: number } | Instant | string | undefined;
+  readonly startAt?: When | string | undefined;
   /** The inclusive upper bound of occurrences. A string needs a UTC offset. */
-  readonly endAt?: Date | { readonly epochMilliseconds: number } | Instant | string | undefined;
+  readonly endAt?: When | string | undefined;
 }
 
 export const POLICIES = ["Allow", "Forbid", "Replace", "Skip", "Queue", "Supersede"] as const;

@@ -8,10 +8,12 @@ import {
   checkText,
   checkTime,
   checkTimes,
+  checkWhen,
   type Diagnostic,
   type Instant,
   isInstant,
   problem,
+  type When,
 } from "@mesh/input";
 import type { ActiveRun, Decision, Evidence } from "../model/decision.ts";
 import type { Interval } from "../model/interval.ts";
@@ -61,14 +63,17 @@ export function findInvalidFields(
   check(!("timeZone" in spec) || spec.timezone !== undefined, "spec/timeZone");
 }
 
+/** An active run as a caller passes it. */
+export type GivenRun = ActiveRun<When | null | undefined>;
+
 /** A copy of the runs for the evidence. Other fields of the caller's objects are left out. */
-export function copyRuns(active: readonly ActiveRun[]): readonly ActiveRun[] {
+export function copyRuns(active: readonly GivenRun[]): readonly ActiveRun[] {
   // Most decisions have no active run, and even copying an empty list would cost noticeable time.
   if (checkList(active, "active").length === 0) return [];
   return Array.from(active, (run, i) => {
-    const { id, status, occurrenceAt } = checkObject(run, `active[${i}]`);
+    const { id, status, occurrenceAt = null } = checkObject(run, `active[${i}]`);
     checkText(id, `active[${i}].id`);
-    if (occurrenceAt === undefined) return { id, status };
+    if (occurrenceAt === null) return { id, status };
     const at = checkInstant(occurrenceAt, `active[${i}].occurrenceAt`);
     return { id, status, occurrenceAt: at };
   });
@@ -82,7 +87,7 @@ export function copyNames(names: readonly string[]): readonly string[] {
 
 /** Throws a `TypeError` or `RangeError` for a value that is not an instant or a valid interval. */
 export function copyDecided(
-  decided: readonly (Instant | Interval)[],
+  decided: readonly (When | Interval<When>)[],
 ): readonly (Instant | Interval)[] {
   return Array.from(checkList(decided, "decided"), (entry, i) => {
     const argument = `decided[${i}]`;
@@ -120,12 +125,33 @@ export function checkEvidence(evidence: Evidence, argument: string): void {
 }
 
 /** One occurrence, or several in a row. */
-type Row =
-  | Instant
-  | Interval
-  | { readonly outcome: "create"; readonly at: Instant; readonly standsFor?: Interval };
+type Row<Time = Instant> =
+  | Time
+  | Interval<Time>
+  | { readonly outcome: "create"; readonly at: Time; readonly standsFor?: Interval<Time> };
 
-export function checkRows(rows: readonly Row[], argument: string): void {
+/** A caller's rows with their times as epoch milliseconds. Throws like {@link checkDecision}. */
+export function readRows(rows: readonly Row<When>[], argument: string): readonly Row[] {
+  return Array.from(checkList(rows, argument), (row, i) => {
+    const name = `${argument}[${i}]`;
+    if (!isRecord(row)) return checkWhen(row, name);
+    if ("outcome" in row && row.outcome === "create") {
+      return { outcome: "create", at: checkWhen(row.at, `${name}.at`) };
+    }
+    const { firstAt, lastAt, count, countIsExact } = row as Interval<When>;
+    const read = {
+      ...("outcome" in row && { outcome: row.outcome }),
+      firstAt: checkWhen(firstAt, `${name}.firstAt`),
+      lastAt: checkWhen(lastAt, `${name}.lastAt`),
+      count,
+      countIsExact,
+    };
+    checkRow(read, name);
+    return read;
+  });
+}
+
+function checkRows(rows: readonly Row[], argument: string): void {
   for (const [i, row] of checkList(rows, argument).entries()) checkRow(row, `${argument}[${i}]`);
 }
 
@@ -142,11 +168,8 @@ function checkRow(row: Row, argument: string): void {
   }
 }
 
-/**
- * Whether the row is an interval or an outcome. False for a `Date` or a Temporal value, so that the
- * caller reports it as an invalid instant.
- */
-function isRecord(row: Row): row is Exclude<Row, Instant> {
+/** Whether the row is an interval or an outcome, and not a time. */
+function isRecord<R extends Row<When>>(row: R): row is Exclude<R, When> {
   return (
     typeof row === "object" && row !== null && !("getTime" in row || "epochMilliseconds" in row)
   );

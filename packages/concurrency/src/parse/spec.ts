@@ -15,6 +15,7 @@ import {
   later,
   listOf,
   mapOf,
+  type Nullable,
   oneOf,
   parseInstant,
   problem,
@@ -22,6 +23,7 @@ import {
   text,
   toEpochMs,
   wholeNumber,
+  withoutNulls,
 } from "@mesh/input";
 import { MAX_SCHEDULE_NAME } from "../model/names.ts";
 import {
@@ -45,7 +47,7 @@ import { checkSettings } from "./settings.ts";
  * problem with its JSON pointer.
  */
 export function admitSpec(
-  spec: ScheduleInput,
+  spec: Nullable<ScheduleInput>,
   { zones, suspended }: { zones: ZoneSource | undefined; suspended: boolean },
 ): ScheduleSpec {
   const { copy, problems, recurrence } = inspectSpec(spec, zones);
@@ -75,10 +77,14 @@ export function admitSpec(
   };
 }
 
-/** A copy of the spec, with its errors and warnings. A valid expression has its `dst` set. */
+/**
+ * A copy of the spec, with its errors and warnings. A field that is `null` is left out, and a valid
+ * expression has its `dst` set.
+ */
 export function inspectSpec(
   spec: unknown,
   zones: ZoneSource | undefined,
+  defaults?: Partial<ScheduleSpec>,
 ): {
   readonly copy: ScheduleSpec;
   readonly problems: readonly Diagnostic[];
@@ -86,7 +92,9 @@ export function inspectSpec(
   /** Absent for an interval, and if the expression is refused. */
   readonly recurrence: Recurrence | undefined;
 } {
-  const { copy, problems } = readPlain(normalizeBounds(spec), specShape);
+  const { copy, problems } = readPlain(normalizeBounds(spec), specShape, (plain) =>
+    isPlainMap(plain) ? { ...defaults, ...withoutNulls(plain) } : plain,
+  );
   const warnings: Diagnostic[] = [];
   // `Object` makes this safe for null and for numbers, which have no fields.
   const { schedule, dialect, timezone } = Object(copy) as Partial<ScheduleSpec>;

@@ -1,6 +1,7 @@
 import {
   argumentRangeError,
   argumentTypeError,
+  checkId,
   type Diagnostic,
   type ParseResult,
   quote,
@@ -23,8 +24,8 @@ import { unreachedStep } from "./steps.ts";
 export interface ParseScheduleOptions {
   /** The program for which the text was written. If absent, the text has five strict fields. */
   readonly dialect?: CronDialect | undefined;
-  /** Selects the values of cron-parser's `H`, as its `hashSeed` does: a Job's name, for example. */
-  readonly seed?: string | undefined;
+  /** Selects the values of cron-parser's `H`, as its `hashSeed` does: a Job's name or id. */
+  readonly seed?: string | number | bigint | undefined;
 }
 
 /**
@@ -105,11 +106,9 @@ function read(text: string, options: ParseScheduleOptions): ParseResult<CronSche
   if (typeof options === "string" || options === null) {
     throw argumentTypeError(`options must be an object with a dialect, found ${quote(options)}`);
   }
-  const { dialect, seed } = options;
+  const { dialect } = options;
   checkDialect(dialect);
-  if (seed !== undefined && (typeof seed !== "string" || seed === "")) {
-    throw argumentTypeError(`seed must be a string that is not empty, found ${quote(seed)}`);
-  }
+  const seed = options.seed === undefined ? undefined : checkId(options.seed, "seed");
   if (dialect === undefined) {
     const result = readStrict(text, true);
     return result.ok ? { ...result, value: frozen(strictSchedule(result.value)) } : result;

@@ -19,10 +19,10 @@ import {
   boundOf,
   DAY_MS,
   dayOfDate,
+  readTiming,
   type Timing,
   type TimingArgument,
   timeZoneOf,
-  withTextBounds,
 } from "./timing.ts";
 
 const MAX_INTERVAL_SECONDS = 1e9;
@@ -36,15 +36,18 @@ const MAX_EXCLUDED_DATES = 1000;
  */
 export function checkTiming<InCall = true>(
   timing: TimingArgument<InCall>,
-  options: { readonly after?: When | undefined; readonly zones?: ZoneSource | undefined } = {},
+  options: {
+    readonly after?: When | null | undefined;
+    readonly zones?: ZoneSource | null | undefined;
+  } = {},
 ): readonly Diagnostic[] {
   const timeZone = timeZoneOf(timing, checkOptions(options, "after"));
-  const after = options.after === undefined ? -1 : instantOf(options.after, "after");
-  const fields = withTextBounds(timing);
-  const zoned = { timeZone, zones: options.zones };
+  const after = instantOf(options.after ?? -1, "after");
+  const fields = readTiming(timing);
+  const zoned = { timeZone, zones: options.zones ?? undefined };
   const conflicts = findConflicts(fields, zoned);
   const problems = [...conflicts, ...checkNumbers(fields), ...checkDates(fields, zoned)];
-  return problems.length > 0 ? problems : checkOccurs(fields, after, options.zones);
+  return problems.length > 0 ? problems : checkOccurs(fields, after, zoned.zones);
 }
 
 /** If the timing has no occurrence after `after`, an error that points to the field at fault. */

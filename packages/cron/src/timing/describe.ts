@@ -2,7 +2,7 @@ import { checkList, checkNumber, checkObject, checkString } from "@mesh/input";
 import { parseSchedule } from "../dialects/recurrence.ts";
 import { describeCron } from "../format/describe.ts";
 import { count, duration, every, ordinal } from "../format/describe-words.ts";
-import { type TimingArgument, type TimingInput, withTextBounds } from "./timing.ts";
+import { readTiming, type Timing, type TimingArgument } from "./timing.ts";
 
 /**
  * A timing in English, without its time zone. With `keepExpression`, a cron expression is shown as
@@ -12,13 +12,14 @@ import { type TimingArgument, type TimingInput, withTextBounds } from "./timing.
  * @example describeTiming({ everySeconds: 90 }) // "every 90 seconds"
  */
 export function describeTiming<InCall = true>(
-  timing: TimingArgument<InCall> & { readonly spreadSeconds?: number | undefined },
-  options: { readonly keepExpression?: boolean | undefined } = {},
+  timing: TimingArgument<InCall> & { readonly spreadSeconds?: number | null | undefined },
+  options: { readonly keepExpression?: boolean | null | undefined } = {},
 ): string {
-  checkTypes(timing);
-  const { schedule = "", everySeconds, monthlyPosition, excludedDates = [] } = timing;
-  const { dialect, everyWeeks, everyDays, spreadSeconds } = timing;
-  const { startAt, endAt } = withTextBounds(timing);
+  const fields = readTiming(checkObject(timing, "timing"));
+  const spreadSeconds = checkNumber(timing.spreadSeconds ?? 0, "timing.spreadSeconds");
+  checkTypes(fields);
+  const { schedule = "", everySeconds, monthlyPosition, excludedDates = [] } = fields;
+  const { dialect, everyWeeks, everyDays, startAt, endAt } = fields;
   const written = dialect === undefined ? schedule : `${schedule} (${dialect})`;
   const expression = () =>
     options.keepExpression
@@ -39,17 +40,10 @@ export function describeTiming<InCall = true>(
   return parts.filter(Boolean).join(", ");
 }
 
-const NUMBERS = [
-  "everySeconds",
-  "everyWeeks",
-  "everyDays",
-  "monthlyPosition",
-  "spreadSeconds",
-] as const;
+const NUMBERS = ["everySeconds", "everyWeeks", "everyDays", "monthlyPosition"] as const;
 
 /** Checks types only, so that a stored timing with a value out of range can still be shown. */
-function checkTypes(timing: TimingInput & { readonly spreadSeconds?: number | undefined }): void {
-  checkObject(timing, "timing");
+function checkTypes(timing: Timing): void {
   if (timing.everySeconds === undefined) checkString(timing.schedule as string, "timing.schedule");
   for (const key of NUMBERS) checkNumber(timing[key] ?? 0, `timing.${key}`);
   for (const date of checkList(timing.excludedDates ?? [], "timing.excludedDates")) {

@@ -18,11 +18,11 @@ import {
   boundOf,
   DAY_MS,
   dayOfDate,
+  readTiming,
   type Sequence,
   type Timing,
   type TimingArgument,
   timeZoneOf,
-  withTextBounds,
 } from "./timing.ts";
 
 /**
@@ -64,12 +64,13 @@ const SELECTION_HORIZON_MS = 50 * 366 * DAY_MS;
  * @example timetable({ schedule: "0 9 * * 1-5", monthlyPosition: -1 }).first(1791882000000)
  */
 export function timetable<InCall = true>(
-  timing: TimingArgument<InCall> & { readonly timeZone?: string | undefined },
-  options?: { readonly zones?: ZoneSource | undefined },
+  timing: TimingArgument<InCall> & { readonly timeZone?: string | null | undefined },
+  options?: { readonly zones?: ZoneSource | null | undefined },
 ): Timetable {
   const timeZone = timeZoneOf(timing, options);
-  const zoned = { timeZone, dst: timing.dst, zones: options?.zones };
-  return checked(timesOf(withTextBounds(timing), zoned));
+  const fields = readTiming(timing);
+  const zoned = { timeZone, dst: fields.dst, zones: options?.zones ?? undefined };
+  return checked(timesOf(fields, zoned));
 }
 
 /** The parsed `schedule` of a timing, or `undefined` for an interval. */

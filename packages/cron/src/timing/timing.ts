@@ -2,6 +2,7 @@ import {
   argumentRangeError,
   argumentTypeError,
   type Instant,
+  type Nullable,
   parseInstant,
   quote,
 } from "@mesh/input";
@@ -59,16 +60,19 @@ export interface TimingInput extends Omit<Timing, "startAt" | "endAt"> {
 }
 
 /**
- * The type of a `timing` parameter. In a call, `InCall` has its default and this is `TimingInput`.
+ * The type of a `timing` parameter. In a call, `InCall` has its default and this is `TimingInput`,
+ * in which `null` counts as absent.
  * In `Parameters<typeof checkTiming>`, `InCall` is `unknown` and the bounds become `any`, so that
  * code can use the extracted type both as a `Timing` and as a `TimingInput`.
  */
 export type TimingArgument<InCall> = unknown extends InCall
   ? Omit<Timing, "startAt" | "endAt"> & { readonly startAt?: AnyBound; readonly endAt?: AnyBound }
-  : TimingInput;
+  : Nullable<TimingInput>;
 
 // biome-ignore lint/suspicious/noExplicitAny: it must fit both a string and a `When`
 type AnyBound = any;
+
+type GivenTiming = Nullable<TimingInput & { readonly timeZone?: string | undefined }>;
 
 /** Ascending instants. `after` is exclusive and `through` inclusive. */
 export interface Sequence {
@@ -83,14 +87,14 @@ export interface Sequence {
  * name, or if a zone or dialect is in `options`, where it would be ignored.
  */
 export function timeZoneOf(
-  timing: TimingInput & { readonly timeZone?: string | undefined; readonly tz?: unknown },
+  timing: GivenTiming & { readonly tz?: unknown },
   options: object | undefined,
 ): string | undefined {
   if (typeof timing !== "object" || timing === null) {
     throw argumentTypeError(`timing must be an object with a schedule, found ${quote(timing)}`);
   }
-  const { timezone = timing.timeZone, timeZone = timezone, tz } = timing;
-  if (tz !== undefined || timezone !== timeZone) {
+  const timezone = timing.timezone ?? timing.timeZone ?? undefined;
+  if ((timing.tz ?? null) !== null || timezone !== (timing.timeZone ?? timezone)) {
     throw argumentTypeError("timing must have one of timezone and timeZone, and no tz");
   }
   if (timezone === undefined) refuseMisnamedZone(timing, "timezone", "timing");
@@ -106,15 +110,29 @@ export function timeZoneOf(
   return timezone;
 }
 
-/** The timing with its bounds as strings. Throws for an invalid `Date` or number. */
-export function withTextBounds(timing: TimingInput): Timing {
-  const { startAt, endAt } = timing;
-  const isText = (bound: When | string | undefined): bound is string | undefined =>
-    typeof (bound ?? "") === "string";
-  if (isText(startAt) && isText(endAt)) return timing as Timing;
-  const textOf = (bound: When | string | undefined, field: string): string | undefined =>
-    isText(bound) ? bound : new Date(instantOf(bound, `timing.${field}`)).toISOString();
-  return { ...timing, startAt: textOf(startAt, "startAt"), endAt: textOf(endAt, "endAt") };
+/**
+ * The fields of a timing without `null`, and with its bounds as strings. Throws for an invalid
+ * `Date` or number.
+ */
+export function readTiming(timing: GivenTiming): Timing {
+  return {
+    schedule: timing.schedule ?? undefined,
+    dialect: timing.dialect ?? undefined,
+    everySeconds: timing.everySeconds ?? undefined,
+    everyWeeks: timing.everyWeeks ?? undefined,
+    everyDays: timing.everyDays ?? undefined,
+    timezone: timing.timezone ?? timing.timeZone ?? undefined,
+    dst: timing.dst ?? undefined,
+    monthlyPosition: timing.monthlyPosition ?? undefined,
+    excludedDates: timing.excludedDates ?? undefined,
+    startAt: textOf(timing.startAt ?? undefined, "timing.startAt"),
+    endAt: textOf(timing.endAt ?? undefined, "timing.endAt"),
+  } satisfies Required<Timing>;
+}
+
+function textOf(bound: When | string | undefined, argument: string): string | undefined {
+  if (bound === undefined || typeof bound === "string") return bound;
+  return new Date(instantOf(bound, argument)).toISOString();
 }
 
 /** The instant of `startAt` or `endAt`. Throws a `RangeError` if it is invalid. */

@@ -1,14 +1,16 @@
 import {
+  checkId,
   checkInstant,
   checkMisplaced,
   checkObject,
   checkText,
-  checkTime,
+  checkWhen,
   type Instant,
   problem,
+  type When,
 } from "@mesh/input";
 import { type Job, type JobState, lastTask, type Mutable, type Task } from "../model/job.ts";
-import type { JobPolicy, JobSpec } from "../model/spec.ts";
+import type { JobPolicy, JobSpec, NullablePolicy } from "../model/spec.ts";
 import { fitWaitEnd, floorTime } from "../parse/bounds.ts";
 import { TransitionError } from "../parse/errors.ts";
 import { fillSpec } from "../parse/spec.ts";
@@ -19,6 +21,17 @@ import { advanced, type Transition } from "./outcome.ts";
 export type Creation<S extends JobPolicy = JobSpec> = Transition<S> & {
   readonly state: JobState<S>;
 };
+
+/** The second argument of `createJob`. */
+interface CreationContext {
+  /** A number is stored as its text. */
+  readonly jobId: string | number | bigint;
+  readonly namespace?: string | null | undefined;
+  readonly now: When;
+  readonly startAt?: When | null | undefined;
+  readonly taskId?: string | null | undefined;
+  readonly nameInUse?: boolean | null | undefined;
+}
 
 /**
  * A new `pending` Job with one pending task. It keeps a copy of the spec in which `backoffLimit` is
@@ -33,32 +46,23 @@ export type Creation<S extends JobPolicy = JobSpec> = Transition<S> & {
  * of the namespace has the same name: the spec is then rejected. Whether the namespace exists is
  * not checked. Throws a `JobSpecError` that lists every problem with its JSON pointer.
  */
-export function createJob<S extends JobPolicy>(
+export function createJob<S extends JobPolicy>(spec: S, context: CreationContext): Creation<S>;
+/** The same for a spec from a database. A setting that is `null` is absent, and is not stored. */
+export function createJob<S extends NullablePolicy>(
   spec: S,
-  context: {
-    readonly jobId: string;
-    readonly namespace?: string | undefined;
-    readonly now: Instant;
-    readonly startAt?: Instant | undefined;
-    readonly taskId?: string | undefined;
-    readonly nameInUse?: boolean | undefined;
-  },
-): Creation<S> {
-  const {
-    jobId,
-    namespace = "default",
-    taskId = `${jobId}-1`,
-    nameInUse = false,
-  } = checkObject(context, "context");
+  context: CreationContext,
+): Creation<Omit<S, keyof JobPolicy> & JobPolicy>;
+export function createJob(spec: NullablePolicy, context: CreationContext): Creation<JobPolicy> {
+  checkObject(context, "context");
   checkMisplaced(spec, context, ["backoffLimit", "backoff", "activeDeadlineSeconds"]);
-  checkText(jobId, "jobId");
-  checkText(namespace, "namespace");
-  checkText(taskId, "taskId");
+  const jobId = checkId(context.jobId, "jobId");
+  const namespace = checkText(context.namespace ?? "default", "namespace");
+  const taskId = checkText(context.taskId ?? `${jobId}-1`, "taskId");
   const now = checkInstant(floorTime(context.now), "now");
-  const job: Job<S> = {
+  const job: Job<JobPolicy> = {
     id: jobId,
     namespace,
-    spec: fillSpec(spec, { nameInUse }) as S,
+    spec: fillSpec(spec, { nameInUse: context.nameInUse ?? false }) as JobPolicy,
     status: "pending",
     attempts: 1,
     ignoredFailures: 0,
@@ -66,10 +70,10 @@ export function createJob<S extends JobPolicy>(
     createdAt: now,
     updatedAt: now,
   };
-  const startAt = fitWaitEnd(checkTime(context.startAt ?? now, "startAt"), now);
+  const startAt = fitWaitEnd(checkWhen(context.startAt ?? now, "startAt"), now);
   const notBefore = startAt > now ? startAt : undefined;
   const task = newTask({ id: taskId, jobId, restartCount: 0, now, notBefore });
-  const state: JobState<S> = { v: 1, job, tasks: [task] };
+  const state: JobState<JobPolicy> = { v: 1, job, tasks: [task] };
   return { ...advanced(state, [startEffect(task)]), state };
 }
 

@@ -1,4 +1,4 @@
-import { checkInstant, checkTime, type Instant } from "@mesh/input";
+import { checkInstant, checkWhen, type When } from "@mesh/input";
 import {
   assignableAt,
   checkState,
@@ -17,10 +17,10 @@ import { floorTime } from "../parse/bounds.ts";
  */
 export function promoteJob<S extends JobPolicy>(
   state: JobState<S>,
-  at: Instant,
+  at: When,
 ): JobState<S> | undefined {
   checkState(state);
-  const now = floorTime(Math.max(checkTime(at, "at"), state.job.updatedAt));
+  const now = floorTime(Math.max(checkWhen(at, "at"), state.job.updatedAt));
   if ((assignableAt(state) ?? now) <= now) return undefined;
   const job = copyJob(state.job);
   job.updatedAt = checkInstant(now, "at");

@@ -1,4 +1,4 @@
-import type { Instant } from "@mesh/input";
+import type { Instant, When } from "@mesh/input";
 import type { SnoozeEvent, TaskBeginning, TaskEnding, TaskReport } from "../model/event.ts";
 import {
   copyJob,
@@ -48,7 +48,7 @@ export function applyReport<S extends JobPolicy>(
  */
 export function snooze<S extends JobPolicy>(
   state: JobState<S>,
-  { until, isCounted, reason, waits }: SnoozeEvent,
+  { until, isCounted, reason, waits }: SnoozeEvent<When>,
   at: Instant,
   nextTaskId: string | undefined,
 ): Transition<S> {
@@ -81,7 +81,7 @@ export function snooze<S extends JobPolicy>(
 }
 
 /** A copy of the wait with only its known fields, because `parseJobState` refuses any others. */
-function storedWait(wait: JobWaitFor): JobWaitFor {
+function storedWait(wait: JobWaitFor<When>): JobWaitFor {
   const { kind, name } = wait;
   if (kind === "message") return { kind, name, until: fitWaitEnd(wait.until) };
   return { kind, name, call: wait.call, count: wait.count + 0, onFailure: wait.onFailure };

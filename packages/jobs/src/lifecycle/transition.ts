@@ -1,4 +1,4 @@
-import { type Instant, problem } from "@mesh/input";
+import { type Instant, problem, toEpochMs, type When } from "@mesh/input";
 import type { CancelEvent, RetryEvent, StopEvent, TransitionEvent } from "../model/event.ts";
 import {
   checkState,
@@ -39,15 +39,15 @@ import { applyReport, snooze } from "./report.ts";
  */
 export function transitionJob<S extends JobPolicy>(
   state: JobState<S>,
-  event: TransitionEvent | StopEvent,
-  options: { readonly nextTaskId?: string | undefined } = {},
+  event: TransitionEvent<When> | StopEvent<When>,
+  options: { readonly nextTaskId?: string | null | undefined } = {},
 ): Transition<S> {
   checkEvent(event);
   if (typeof state?.job !== "object") throw notAState();
   checkState(state);
   // A Job's time never runs backwards.
-  const at = floorTime(Math.max(event.at, state.job.updatedAt));
-  const { nextTaskId } = options;
+  const at = floorTime(Math.max(toEpochMs(event.at), state.job.updatedAt));
+  const nextTaskId = options.nextTaskId ?? undefined;
   switch (event.type) {
     case "taskAssigned":
       return ignoreIfStale(state, event.taskId) ?? assign(state, event.nodeId, at);
@@ -111,7 +111,7 @@ function assign<S extends JobPolicy>(
 /** Gives a failed Job a new task and a fresh retry budget. Its earlier tasks stay unchanged. */
 function reopen<S extends JobPolicy>(
   state: JobState<S>,
-  { deadlineSeconds, includesCancelled }: RetryEvent,
+  { deadlineSeconds, includesCancelled }: RetryEvent<When>,
   acceptedAt: Instant,
   nextTaskId: string | undefined,
 ): Transition<S> {

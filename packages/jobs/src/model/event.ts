@@ -56,8 +56,11 @@ export type TaskEnding =
 /** What happened to a task, as reported by its worker. */
 export type TaskReport = TaskBeginning | TaskEnding;
 
-/** Something that can change a Job. `at` is the instant at which you accept the event. */
-export type JobEvent = { readonly at: Instant } & (
+/**
+ * Something that can change a Job. `at` is the instant at which you accept the event. `Time` is the
+ * type of an event's times: `transitionJob` takes any `When`.
+ */
+export type JobEvent<Time = Instant> = { readonly at: Time } & (
   | { readonly type: "taskAssigned"; readonly taskId: string; readonly nodeId: string }
   | ({ readonly type: "taskReported"; readonly taskId: string } & TaskReport)
   | {
@@ -77,9 +80,9 @@ export type JobEvent = { readonly at: Instant } & (
  * (`notForward`), a succeeded one or, without `includesCancelled`, a cancelled one (`jobEnded`), a
  * deleted one (`alreadyDeleted`), and while the last task is live (`tooEarly`).
  */
-export interface RetryEvent {
+export interface RetryEvent<Time = Instant> {
   readonly type: "retryRequested";
-  readonly at: Instant;
+  readonly at: Time;
   /** Seconds from `at` to the new deadline, rounded up; `activeDeadlineSeconds` by default. */
   readonly deadlineSeconds?: number | undefined;
   /** Also reopens a cancelled Job, such as the child of a parent that is retried. */
@@ -90,28 +93,28 @@ export interface RetryEvent {
  * A running task asks to start again later, which costs no attempt. The task keeps its id, so
  * `transitionJob` cannot recognize a late report from before the snooze: drop those yourself.
  */
-export interface SnoozeEvent {
+export interface SnoozeEvent<Time = Instant> {
   readonly type: "taskSnoozed";
   readonly taskId: string;
-  readonly at: Instant;
+  readonly at: Time;
   /**
    * When the task may start again, rounded up to a millisecond. A time that has passed means `at`,
    * and `Infinity` means the end of the year 9999.
    */
-  readonly until: Instant;
+  readonly until: Time;
   /**
    * Whether this snooze adds one to the Job's `snooze.count`. `reason` and `waits` are stored in
    * the Job's `snooze` too.
    */
   readonly isCounted?: boolean | undefined;
   readonly reason?: string | undefined;
-  readonly waits?: readonly JobWaitFor[] | undefined;
+  readonly waits?: readonly JobWaitFor<Time>[] | undefined;
 }
 
 /** A cancellation with a reason, which is stored as the message of a task that had not started. */
-export interface CancelEvent {
+export interface CancelEvent<Time = Instant> {
   readonly type: "cancelRequested";
-  readonly at: Instant;
+  readonly at: Time;
   readonly message?: string | undefined;
 }
 
@@ -119,15 +122,17 @@ export interface CancelEvent {
  * A `stopped` report whose exit code is optional. A missing code counts as 0, which is a success,
  * unless the report sets `isPermanent` or `isWorkerError`: then it counts as 1.
  */
-export interface StopEvent extends Omit<Extract<TaskEnding, { status: "stopped" }>, "exitCode"> {
+export interface StopEvent<Time = Instant>
+  extends Omit<Extract<TaskEnding, { status: "stopped" }>, "exitCode"> {
   readonly type: "taskReported";
   readonly taskId: string;
-  readonly at: Instant;
+  readonly at: Time;
   readonly exitCode?: number | undefined;
 }
 
 /** The events that `transitionJob` accepts, other than `StopEvent`. */
-export type TransitionEvent = JobEvent | RetryEvent | SnoozeEvent | CancelEvent;
+export type TransitionEvent<Time = Instant> =
+  JobEvent<Time> | RetryEvent<Time> | SnoozeEvent<Time> | CancelEvent<Time>;
 
 /** Why an event was ignored. An ignored event changes nothing. */
 export type IgnoredReason =

@@ -68,8 +68,8 @@ export interface Snooze {
 }
 
 /** What a snoozed Job waits for, other than a time. */
-export type JobWaitFor =
-  | { readonly kind: "message"; readonly name: string; readonly until: Instant }
+export type JobWaitFor<Time = Instant> =
+  | { readonly kind: "message"; readonly name: string; readonly until: Time }
   | {
       readonly kind: "children";
       readonly name: string;

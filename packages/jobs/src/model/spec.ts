@@ -86,6 +86,13 @@ export interface JobPolicy {
   readonly failurePolicy?: FailurePolicy | undefined;
 }
 
+/** A `JobPolicy` in which every optional field, at any depth, can also be `null`. */
+export type NullablePolicy = DeepNullable<JobPolicy>;
+
+type DeepNullable<T> = T extends object
+  ? { [K in keyof T]: DeepNullable<T[K]> | (undefined extends T[K] ? null : never) }
+  : T;
+
 /** What a container requests of its node, such as `500m` cpu and `128Mi` memory. */
 export interface Resources {
   readonly cpu?: string | undefined;

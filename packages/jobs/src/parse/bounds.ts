@@ -1,4 +1,13 @@
-import { type Check, type Instant, oneOf, textUpTo, utf8Length, wholeNumber } from "@mesh/input";
+import {
+  type Check,
+  type Instant,
+  oneOf,
+  textUpTo,
+  toEpochMs,
+  utf8Length,
+  type When,
+  wholeNumber,
+} from "@mesh/input";
 import { MAX_SECONDS } from "../model/spec.ts";
 
 // The limits on the values in a state, and the `fit` functions, which bring a value of an event
@@ -76,14 +85,15 @@ export function fitDelayMs(ms: number | undefined): number | undefined {
 }
 
 /** The end of a wait as an instant that is not before `earliest`, rounded up. */
-export function fitWaitEnd(until: number, earliest: Instant = FIRST_INSTANT): Instant {
-  return Math.max(earliest, Math.min(Math.ceil(until), LAST_INSTANT)) + 0;
+export function fitWaitEnd(until: When, earliest: Instant = FIRST_INSTANT): Instant {
+  return Math.max(earliest, Math.min(Math.ceil(toEpochMs(until)), LAST_INSTANT)) + 0;
 }
 
 /**
- * The time rounded down to a millisecond. A value that is not a number is returned unchanged, so
+ * The time rounded down to a millisecond. A value that is not a time is returned unchanged, so
  * that the caller's validation refuses it.
  */
-export function floorTime(at: number): Instant {
+export function floorTime(when: When): Instant {
+  const at = toEpochMs(when);
   return typeof at === "number" ? Math.floor(at) + 0 : at;
 }

@@ -10,7 +10,9 @@ import {
   quote,
   readPlain,
   text,
+  toEpochMs,
   variantOf,
+  type When,
 } from "@mesh/input";
 import type {
   CancelEvent,
@@ -33,6 +35,8 @@ import {
 } from "./bounds.ts";
 import { TransitionError } from "./errors.ts";
 
+const TIME = "epoch milliseconds, a Date, an Instant or a ZonedDateTime";
+
 const eventShape: Check = /* @__PURE__ */ shapeOfEvent();
 
 /**
@@ -54,21 +58,22 @@ export function parseJobEvent(value: unknown): JobEvent {
  * The report, with an exit code if it is a `stopped` report that has none. That code is 0, or 1 if
  * the report says that the task failed (`isPermanent` or `isWorkerError`).
  */
-export function withExitCode(report: ReportEvent | StopEvent): ReportEvent {
-  if (report.status !== "stopped" || report.exitCode !== undefined) return report as ReportEvent;
+export function withExitCode<Time>(report: ReportEvent<Time> | StopEvent<Time>): ReportEvent<Time> {
+  if (report.status !== "stopped" || report.exitCode !== undefined)
+    return report as ReportEvent<Time>;
   return { ...report, exitCode: report.isPermanent || report.isWorkerError ? 1 : 0 };
 }
 
-type ReportEvent = Extract<JobEvent, { type: "taskReported" }>;
+type ReportEvent<Time> = Extract<JobEvent<Time>, { type: "taskReported" }>;
 
 /**
  * Throws a `TransitionError` that names the first invalid field of an event. Values that can be
  * adjusted, such as a long message, pass. This runs before each transition, so it must be cheap.
  */
-export function checkEvent(event: TransitionEvent | StopEvent): void {
+export function checkEvent(event: TransitionEvent<When> | StopEvent<When>): void {
   if (typeof event !== "object" || event === null) refuse("", "a job event", event);
   if (!isInstant(floorTime(event.at))) {
-    refuse("/at", "epoch milliseconds within the years 0000 to 9999", event.at);
+    refuse("/at", `${TIME}, within the years 0000 to 9999`, event.at);
   }
   switch (event.type) {
     case "taskAssigned":
@@ -141,7 +146,7 @@ function fitDetails(event: Readonly<Record<string, unknown>>): object {
   const { at, exitCode, message, retryAfterMs, containerId } = event;
   return {
     ...event,
-    ...(typeof at === "number" && { at: floorTime(at) }),
+    at: floorTime(at as When),
     ...(typeof exitCode === "number" && { exitCode: fitExitCode(exitCode) }),
     ...(typeof message === "string" && { message: fitText(message) }),
     ...(typeof retryAfterMs === "number" && { retryAfterMs: fitDelayMs(retryAfterMs) }),
@@ -153,7 +158,7 @@ function fitDetails(event: Readonly<Record<string, unknown>>): object {
   };
 }
 
-function checkReport(report: TaskReport | StopEvent): void {
+function checkReport(report: TaskReport | StopEvent<When>): void {
   switch (report.status) {
     case "running":
     case "healthy":
@@ -178,7 +183,7 @@ function checkReport(report: TaskReport | StopEvent): void {
   checkOptional(report.retryAfterMs ?? undefined, "/retryAfterMs", "number");
 }
 
-function checkWaits(waits: readonly JobWaitFor[]): void {
+function checkWaits(waits: readonly JobWaitFor<When>[]): void {
   if (!Array.isArray(waits)) refuse("/waits", "a list", waits);
   for (const [i, wait] of waits.entries()) {
     const pointer = `/waits/${i}`;
@@ -203,9 +208,8 @@ function checkId(value: unknown, pointer: string): void {
 }
 
 function checkWaitEnd(value: unknown, pointer: string): void {
-  if (typeof value !== "number" || Number.isNaN(value)) {
-    refuse(pointer, "epoch milliseconds", value);
-  }
+  const until = toEpochMs(value);
+  if (typeof until !== "number" || Number.isNaN(until)) refuse(pointer, TIME, until);
 }
 
 function checkOptional(value: unknown, pointer: string, type: "string" | "number"): void {

@@ -1,4 +1,11 @@
-import { argumentTypeError, checkInstant, type Instant, parseInstant, quote } from "@mesh/input";
+import {
+  argumentTypeError,
+  checkInstant,
+  type Instant,
+  parseInstant,
+  quote,
+  type When,
+} from "@mesh/input";
 import { fitDelayMs, floorTime } from "./bounds.ts";
 
 const SECONDS = /^\d+(\.\d+)?$/;
@@ -19,7 +26,7 @@ const ASCTIME = /^[a-z]{3} ([a-z]{3} {1,2}\d\d?) (\d\d:\d\d:\d\d) (\d{4})$/i;
  */
 export function parseRetryAfter(
   header: string | readonly string[] | null | undefined,
-  now: Instant,
+  now: When,
 ): number | undefined {
   const from = checkInstant(floorTime(now), "now");
   if (typeof header === "object" && header !== null && !Array.isArray(header)) {

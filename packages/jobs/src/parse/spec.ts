@@ -15,6 +15,7 @@ import {
   unknownName,
   variantOf,
   wholeNumber,
+  withoutNulls,
 } from "@mesh/input";
 import {
   backoffLimitOf,
@@ -28,6 +29,9 @@ import { checkUnusedDelays, shapeOfDelays } from "./delay-list.ts";
 import { JobSpecError } from "./errors.ts";
 
 const MAX_RETRIES = 10_000;
+
+/** The levels of the deepest setting, `/failurePolicy/rules/0/onExitCodes/in`. */
+const SETTINGS_DEPTH = 5;
 
 const policyFields = /* @__PURE__ */ shapesOfPolicy();
 const policyNames = /* @__PURE__ */ Object.keys(policyFields);
@@ -46,7 +50,7 @@ const customFields = /* @__PURE__ */ new Set<string>();
  * image. Throws a `JobSpecError` that lists every problem.
  */
 export function fillSpec(spec: unknown, { nameInUse }: { nameInUse: boolean }): object {
-  const { copy, problems } = readPlain(spec, specShape);
+  const { copy, problems } = readPlain(spec, specShape, withoutNullSettings);
   if (isPlainMap(copy)) findMisspelled(copy, problems);
   const unused = isPlainMap(copy) ? checkUnusedDelays(copy) : undefined;
   if (unused !== undefined) problems.push(unused);
@@ -61,6 +65,12 @@ export function fillSpec(spec: unknown, { nameInUse }: { nameInUse: boolean }): 
   const filled = { backoffLimit: backoffLimitOf(copy as JobPolicy), ...(copy as object) };
   if (!hasImage(filled)) return filled;
   return { ...filled, resources: withDefaultRequests(filled.resources) };
+}
+
+/** The spec without `null` in the fields that this package reads. Custom fields keep theirs. */
+export function withoutNullSettings<T>(spec: T): T {
+  const fields = hasImage(spec) ? [...policyNames, "resources"] : policyNames;
+  return withoutNulls(spec, SETTINGS_DEPTH, fields);
 }
 
 export const isPolicyField = (name: string): boolean => Object.hasOwn(policyFields, name);

@@ -3,8 +3,9 @@ import {
   checkNumber,
   checkObject,
   checkString,
-  checkTime,
+  checkWhen,
   type Instant,
+  type When,
 } from "@mesh/input";
 import {
   checkState,
@@ -14,13 +15,7 @@ import {
   type JobState,
   type Task,
 } from "../model/job.ts";
-import {
-  type Backoff,
-  type FailurePolicy,
-  type FailureRule,
-  type JobPolicy,
-  MAX_SECONDS,
-} from "../model/spec.ts";
+import { type Backoff, type FailureRule, type JobPolicy, MAX_SECONDS } from "../model/spec.ts";
 import { deadlineOf } from "./deadlines.ts";
 
 /** When the next attempt may start, or why there is none. */
@@ -36,7 +31,9 @@ export type RetryDecision =
   { readonly retry: "counted" | "ignored" } | { readonly retry: false; readonly reason: JobReason };
 
 /** What the rules of a failure policy look at. */
-type Failure = Pick<Task, "exitCode" | "failureReason">;
+export type Failure = Pick<Task, "exitCode" | "failureReason">;
+
+type Rules = Pick<JobPolicy, "failurePolicy">;
 
 const DEFAULT_MAX_IGNORED = 10;
 
@@ -65,24 +62,24 @@ export function decideRetry(
  * Whether no further attempt can start if the current one ends at `at` with exit code 1: the Job
  * has ended, fails then, or reaches its deadline during the backoff.
  */
-export function isLastAttempt(state: JobState<JobPolicy>, at: Instant): boolean {
+export function isLastAttempt(state: JobState<JobPolicy>, at: When): boolean {
   checkState(state);
-  checkTime(at, "at");
+  const now = checkWhen(at, "at");
   const { job } = state;
-  return isTerminalJob(job.status) || !planRetry(job, at).retry;
+  return isTerminalJob(job.status) || !planRetry(job, { exitCode: 1 }, now).retry;
 }
 
 /**
- * Whether and when the Job is retried if its attempt fails at `now` with exit code 1. Unlike
- * `decideRetry`, it refuses a retry whose delay would reach the deadline. `delayMs` replaces the
- * backoff.
+ * Whether and when the Job is retried if its attempt fails at `now`. Unlike `decideRetry`, it
+ * refuses a retry whose delay would reach the deadline. `delayMs` replaces the backoff.
  */
 export function planRetry(
   job: Job<JobPolicy>,
+  failed: Failure,
   now: Instant,
   delayMs?: number,
 ): NextRetry | { readonly retry: false; readonly reason: JobReason } {
-  const decision = decideRetry(job, { exitCode: 1 }, now);
+  const decision = decideRetry(job, failed, now);
   if (decision.retry === false) return decision;
   const waitMs = delayMs ?? (decision.retry === "counted" ? backoffMs(job) : 0);
   const at = now + waitMs;
@@ -90,11 +87,23 @@ export function planRetry(
   return { retry: true, at, delaySeconds: waitMs / 1000 };
 }
 
-/** How many of `failures` failed attempts the policy ignores, if each had exit code 1. */
-export function ignoredAmong(failures: number, policy: FailurePolicy | undefined): number {
-  const rule = policy?.rules.find((candidate) => matchesRule(candidate, { exitCode: 1 }));
-  if (rule?.action !== "Ignore") return 0;
-  return Math.min(failures, policy?.maxIgnored ?? DEFAULT_MAX_IGNORED);
+/** How many of `count` failed attempts the policy ignores. The last of `known` repeats. */
+export function ignoredAmong(policy: Rules, count: number, known: readonly Failure[]): number {
+  const isIgnored = known.map((failed) => ruleFor(policy, failed)?.action === "Ignore");
+  const repeated = isIgnored.at(-1) ? Math.max(0, count - known.length) : 0;
+  const ignored = isIgnored.slice(0, count).filter(Boolean).length + repeated;
+  return Math.min(ignored, policy.failurePolicy?.maxIgnored ?? DEFAULT_MAX_IGNORED);
+}
+
+/** Whether the rules take different actions for different exit codes of such a failure. */
+export function dependsOnExitCode(policy: Rules, failed: Failure): boolean {
+  const actionOf = (exitCode: number): FailureRule["action"] =>
+    ruleFor(policy, { ...failed, exitCode })?.action ?? "Count";
+  const listed = (policy.failurePolicy?.rules ?? []).flatMap(({ onExitCodes = {} }) =>
+    Object.values<readonly number[] | undefined>(onExitCodes).flat(),
+  );
+  // No rule can list `Infinity`, so it stands for all other codes.
+  return listed.some((code) => code && actionOf(code) !== actionOf(Infinity));
 }
 
 /** The delay that follows if the Job's current attempt fails and counts. */
@@ -146,7 +155,7 @@ function secondsBeforeJitter(
 }
 
 /** The first failure rule that matches a failed attempt. */
-export function ruleFor({ failurePolicy }: JobPolicy, failed: Failure): FailureRule | undefined {
+export function ruleFor({ failurePolicy }: Rules, failed: Failure): FailureRule | undefined {
   return failurePolicy?.rules.find((rule) => matchesRule(rule, failed));
 }
 

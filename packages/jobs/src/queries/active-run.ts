@@ -1,4 +1,4 @@
-import { checkOptions, checkTime, type Instant } from "@mesh/input";
+import { checkOptions, checkWhen, type Instant, type When } from "@mesh/input";
 import { checkState, currentTask, isTerminalTask, type JobState } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
 
@@ -15,17 +15,17 @@ export interface ActiveRun {
 /** The Job as an active run, or `undefined` if none of its tasks is live. */
 export function activeRun(
   state: JobState<JobPolicy>,
-  options: { occurrenceAt?: Instant | undefined } = {},
+  options: { occurrenceAt?: When | null | undefined } = {},
 ): ActiveRun | undefined {
   checkState(state);
-  const { occurrenceAt } = checkOptions(options, "occurrenceAt");
-  if (occurrenceAt !== undefined) checkTime(occurrenceAt, "occurrenceAt");
+  const { occurrenceAt = null } = checkOptions(options, "occurrenceAt");
+  const time = occurrenceAt !== null && { occurrenceAt: checkWhen(occurrenceAt, "occurrenceAt") };
   const { id, status } = state.job;
   if (isTerminalTask(currentTask(state).actualStatus)) return undefined;
   return {
     id,
     status: status === "pending" || status === "running" ? status : "stopping",
-    ...(occurrenceAt === undefined ? {} : { occurrenceAt }),
+    ...time,
   };
 }
 

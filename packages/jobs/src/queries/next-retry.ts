@@ -1,10 +1,12 @@
 import {
   argumentTypeError,
   type Check,
+  checkId,
+  checkList,
+  checkObject,
   type Diagnostic,
   describeProblems,
   flag,
-  type Instant,
   instant,
   isPlainMap,
   later,
@@ -12,32 +14,58 @@ import {
   nearestName,
   problem,
   quote,
-  text,
   unknownName,
+  type When,
   wholeNumber,
+  withoutNulls,
 } from "@mesh/input";
-import type { Job } from "../model/job.ts";
-import { backoffLimitOf, type JobPolicy } from "../model/spec.ts";
-import { fitDelayMs, floorTime } from "../parse/bounds.ts";
+import type { FailureReason, Job } from "../model/job.ts";
+import { backoffLimitOf, type JobPolicy, type NullablePolicy } from "../model/spec.ts";
+import { fitDelayMs, fitExitCode, floorTime } from "../parse/bounds.ts";
 import { checkUnusedDelays } from "../parse/delay-list.ts";
-import { findMisspelled, isPolicyField, shapesOfRetries } from "../parse/spec.ts";
-import { ignoredAmong, type NextRetry, planRetry } from "../policy/retry.ts";
+import {
+  findMisspelled,
+  isPolicyField,
+  shapesOfRetries,
+  withoutNullSettings,
+} from "../parse/spec.ts";
+import {
+  dependsOnExitCode,
+  type Failure,
+  ignoredAmong,
+  type NextRetry,
+  planRetry,
+} from "../policy/retry.ts";
 
 /** The failure that `nextRetry` decides about. */
 export interface NextRetryOptions {
   /** How many attempts have failed, including this one. */
   readonly failures: number;
   /** When this attempt failed. The delay counts from here. */
-  readonly now: Instant;
+  readonly now: When;
   /** From when `activeDeadlineSeconds` counts. Required if the policy has it. */
-  readonly createdAt?: Instant | undefined;
+  readonly createdAt?: When | null | undefined;
   /** What `jitter` is computed from, such as the work's id. Required if the backoff has it. */
-  readonly seed?: string | undefined;
+  readonly seed?: string | number | bigint | null | undefined;
   /** Replaces the backoff, like the `retryAfterMs` of a report. */
-  readonly retryAfterMs?: number | undefined;
+  readonly retryAfterMs?: number | null | undefined;
   /** Prevents the retry, with the reason `failurePolicy`, like the `isPermanent` of a report. */
-  readonly isPermanent?: boolean | undefined;
+  readonly isPermanent?: boolean | null | undefined;
+  /**
+   * This attempt's exit code. Required if `failurePolicy` treats codes differently. As in a report,
+   * the `null` of a killed process counts as 1.
+   */
+  readonly exitCode?: number | null | undefined;
+  /** What the `onReasons` of a rule match, such as `outOfMemory`. Absent if the work exited. */
+  readonly reason?: string | null | undefined;
+  /**
+   * The failures before this one, oldest first, of which an `Ignore` rule may have left some
+   * uncounted. If absent, they are taken to be like this one.
+   */
+  readonly earlierFailures?: readonly Ending[] | null | undefined;
 }
+
+type Ending = Pick<NextRetryOptions, "exitCode" | "reason">;
 
 const OPTIONS = ["failures", "now", "createdAt", "seed", "retryAfterMs", "isPermanent"];
 const BACKOFF_FIELDS = ["kind", "delaySeconds", "delaysSeconds", "factor", "maxSeconds", "jitter"];
@@ -78,8 +106,7 @@ const optionsShape: Check = /* @__PURE__ */ later(shapeOfOptions);
 
 /**
  * Whether to retry work that has just failed, and when. A Job with this policy, and `seed` as its
- * id, does the same if its attempts fail with exit code 1; so only a rule of `failurePolicy` that
- * matches that code applies. There is no retry if its delay would reach the deadline. Without
+ * id, does the same. There is no retry if its delay would reach the deadline. Without
  * `backoffLimit`, a policy with a `backoff` allows 3 retries, and any other policy none.
  *
  * The policy may be a whole spec or template. Unlike in a Job, `backoffLimit` may be `Infinity` and
@@ -87,26 +114,32 @@ const optionsShape: Check = /* @__PURE__ */ later(shapeOfOptions);
  * missing or misspelled field. Unless the policy has a `backoff`, `name`, `work` or `image`, that
  * includes a delay under another name, such as `delayMs`.
  */
-export function nextRetry<Spec extends JobPolicy>(
-  policy: Spec | Partial<JobPolicy>,
+export function nextRetry<Spec extends NullablePolicy>(
+  spec: Spec | Partial<NullablePolicy>,
   options: NextRetryOptions,
 ): NextRetry {
+  const policy = withoutNullSettings(spec) as Partial<JobPolicy>;
   checkShape(policy, "policy", policyShape);
   checkShape(options, "options", optionsShape);
   const { backoff, activeDeadlineSeconds = Infinity } = policy;
-  const { failures, createdAt, seed } = options;
-  if (createdAt === undefined && activeDeadlineSeconds !== Infinity) {
+  const { failures, createdAt = null, seed = null } = options;
+  const id = seed === null ? "unused" : checkId(seed, "seed");
+  if (createdAt === null && activeDeadlineSeconds !== Infinity) {
     throw argumentTypeError("createdAt is required, because activeDeadlineSeconds counts from it");
   }
   // With a default seed, everything that fails together would also be retried together.
-  if (seed === undefined && backoff?.kind !== "None" && backoff?.jitter) {
+  if (seed === null && backoff?.kind !== "None" && backoff?.jitter) {
     throw argumentTypeError("seed is required with jitter: pass the work's id or a random string");
   }
   if (options.isPermanent) return { retry: false, reason: "failurePolicy" };
   const now = floorTime(options.now);
-  const ignoredFailures = ignoredAmong(failures - 1, policy.failurePolicy);
+  const failed = failureOf(policy, options, "exitCode");
+  const earlier = checkList(options.earlierFailures ?? [], "earlierFailures").map((one, i) =>
+    failureOf(policy, checkObject(one, "earlierFailures[]"), `earlierFailures[${i}].exitCode`),
+  );
+  const ignoredFailures = ignoredAmong(policy, failures - 1, [...earlier, failed]);
   const job: Job<JobPolicy> = {
-    id: seed ?? "unused",
+    id,
     namespace: "unused",
     spec: { ...policy, name: "unused", backoffLimit: backoffLimitOf(policy) },
     status: "running",
@@ -116,7 +149,22 @@ export function nextRetry<Spec extends JobPolicy>(
     createdAt: floorTime(createdAt ?? now),
     updatedAt: now,
   };
-  return planRetry(job, now, fitDelayMs(options.retryAfterMs));
+  return planRetry(job, failed, now, fitDelayMs(options.retryAfterMs ?? undefined));
+}
+
+/** A failure as the rules see it. Throws if they need an exit code that it lacks. */
+function failureOf(policy: Partial<JobPolicy>, ending: Ending, argument: string): Failure {
+  const { exitCode, reason } = ending;
+  const failed = {
+    exitCode: fitExitCode(exitCode ?? 1),
+    ...(reason && { failureReason: reason as FailureReason }),
+  };
+  const isKnown = typeof exitCode === "number" || exitCode === null;
+  if (isKnown || !dependsOnExitCode(policy, failed)) return failed;
+  throw argumentTypeError(
+    `${argument} must be a number, because failurePolicy has rules for exit codes, found ` +
+      `${quote(exitCode)}\nhelp: pass the attempt's exit code, or 1 for a function that threw`,
+  );
 }
 
 /**
@@ -182,14 +230,15 @@ const snakeCase = (name: string): string =>
 
 function shapeOfOptions(): Check {
   const time: Check = (value, pointer, problems) =>
-    instant(floorTime(value as number), pointer, problems);
-  const delay: Check = (value, pointer, problems) =>
-    numberThat("a number", () => true)(value ?? 0, pointer, problems);
-  const fields = mapOf(
+    instant(floorTime(value as When), pointer, problems);
+  const delay = numberThat("a number", () => true);
+  const shape = mapOf(
     { failures: wholeNumber(1, Number.MAX_SAFE_INTEGER), now: time },
-    { createdAt: time, seed: text, retryAfterMs: delay, isPermanent: flag },
+    { createdAt: time, retryAfterMs: delay, isPermanent: flag },
     { open: true },
   );
+  const fields: Check = (value, pointer, problems) =>
+    shape(withoutNulls(value, 1, OPTIONS), pointer, problems);
   return openMapOf(fields, (options, problems) => {
     // An unknown delay option is taken for `retryAfterMs` only if no unrelated field is present.
     // Otherwise the options are probably a row of the caller's, and the delay is one of its

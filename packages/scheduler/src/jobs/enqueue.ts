@@ -75,7 +75,7 @@ export function recordOfJob(
 }
 
 const givenFieldsOf = (job: object): readonly string[] =>
-  DEFAULTED.filter((field) => Reflect.get(job, field) !== undefined);
+  DEFAULTED.filter((field) => (Reflect.get(job, field) ?? null) !== null);
 
 /** What a new Job waits for, and its spec with a deadline that counts from `createdAt`. */
 interface Start {

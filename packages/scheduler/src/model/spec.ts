@@ -2,7 +2,7 @@
 
 import { isPlainMap } from "@mesh/input";
 import { createJob, type JobPolicy } from "@mesh/jobs";
-import { backoffLimitOf, mergeDefaults, wholeMs } from "@mesh/jobs/internal";
+import { backoffLimitOf, mergeDefaults, wholeMs, withoutNullSettings } from "@mesh/jobs/internal";
 
 /** A Job's policy, handler and input. */
 export interface WorkSpec extends JobPolicy {
@@ -113,7 +113,8 @@ export function withShortestDeadline<P extends Policy>(policy: P): P {
  */
 export function storablePolicy<P extends Policy>(given: P): P {
   const wholeSeconds = (seconds: number): number => Math.ceil(wholeMs(seconds * 1000) / 1000);
-  const policy = mapNumbers(mapNumbers(given, TTLS, wholeSeconds), DEADLINES, (seconds) =>
+  const present = withoutNullSettings(given);
+  const policy = mapNumbers(mapNumbers(present, TTLS, wholeSeconds), DEADLINES, (seconds) =>
     seconds > 0 ? Math.max(1, wholeSeconds(seconds)) : seconds,
   );
   if (!isPlainMap(policy.backoff)) return policy;

@@ -15,7 +15,7 @@ import {
   updateSchedule,
 } from "@mesh/concurrency";
 import { skipAbsence } from "@mesh/concurrency/internal";
-import { type Diagnostic, type Instant, problem, quote } from "@mesh/input";
+import { type Diagnostic, type Instant, problem, quote, withoutNulls } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
 import { checkUnusedDelays } from "@mesh/jobs/internal";
 import { FOREVER } from "@mesh/views";
@@ -167,7 +167,7 @@ export function prepareSchedule(
 ): PreparedSchedule {
   const { zones, store } = runtime;
   checkCronJob(cronJob);
-  const { kind: _, jobTemplate, key, ...declared } = cronJob;
+  const { kind: _, jobTemplate, key, ...declared } = withoutNulls(cronJob);
   const limit = { maxBytes: DEFAULT_INPUT_BYTES, of: "jobTemplate" };
   const template = checkTemplate(runtime, storablePolicy(encodeInput(jobTemplate, limit)));
   const { name } = declared;
@@ -179,6 +179,7 @@ export function prepareSchedule(
   const errors = checkSchedule(spec, { zones })
     .filter(({ severity }) => severity === "error")
     .map((error) => (error.code === "name.invalid" ? invalidName(name) : error));
+  if (name === undefined) errors.unshift(problem("shape.missing", "/name", "name is missing"));
   if (errors.length > 0) throw new ScheduleSpecError(errors);
   // Refuses epoch seconds, which would be valid instants in 1970.
   for (const field of BOUNDS) optionalInstantOf(spec[field], field, store.now());
