@@ -16,7 +16,7 @@ export { copyPlain, type Path, pointerTo, readPlain, setOwn } from "./copy-plain
 export { describeIssue } from "./describe-issue.ts";
 export { type Diagnostic, type ParseResult, type Position, problem, quote } from "./diagnostic.ts";
 export { DiagnosticError, describeProblems, hasBrand, setBrand } from "./diagnostic-error.ts";
-export { checkInstant, type Instant, instant, isInstant } from "./instant.ts";
+export { checkInstant, instant, isInstant } from "./instant.ts";
 export {
   knownValueFinder,
   maskRanges,
@@ -57,4 +57,4 @@ export {
   wholeNumber,
 } from "./shape.ts";
 export { isPlainMap } from "./value-kind.ts";
-export { toEpochMs, type When } from "./when.ts";
+export { type Instant, toEpochMs, type When } from "./when.ts";

@@ -2,9 +2,7 @@ import { argumentRangeError } from "./argument-error.ts";
 import { checkWhen } from "./arguments.ts";
 import { problem, quote } from "./diagnostic.ts";
 import type { Check } from "./shape.ts";
-
-/** Milliseconds since 1970-01-01T00:00Z: a whole number, in the years 0000 to 9999. */
-export type Instant = number;
+import type { Instant } from "./when.ts";
 
 /** The first and the last instant whose year has four digits. */
 const FIRST_INSTANT = -62_167_219_200_000;

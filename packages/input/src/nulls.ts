@@ -14,9 +14,9 @@ export function withoutNulls<T>(value: T, depth = 1, fields?: readonly string[])
   if (depth === 0 || !(isList || isPlainMap(value))) return value;
   const given = value as Record<string, unknown>;
   let result = given;
-  for (const key of fields ?? Object.keys(given)) {
+  for (const key in given) {
     const child = given[key];
-    if (typeof child !== "object") continue;
+    if (typeof child !== "object" || fields?.includes(key) === false) continue;
     const kept = withoutNulls(child, depth - 1);
     if (child === null ? isList : kept === child) continue;
     if (result === given) result = isList ? Object.assign([], given) : { ...given };

@@ -1,4 +1,5 @@
-import { type Instant, isInstant } from "./instant.ts";
+import { isInstant } from "./instant.ts";
+import type { Instant } from "./when.ts";
 
 /** An instant, or why the string is not one and how to fix it. */
 export type ParsedInstant =

@@ -1,4 +1,5 @@
-import type { Instant } from "./instant.ts";
+/** Milliseconds since 1970-01-01T00:00Z: a whole number, in the years 0000 to 9999. */
+export type Instant = number;
 
 /** A point in time: epoch milliseconds, a `Date`, or a `Temporal.Instant` or `ZonedDateTime`. */
 export type When = Instant | Date | { readonly epochMilliseconds: number };

@@ -14,7 +14,6 @@ import {
   transitionJob,
   type When,
 } from "../src/index.ts";
-import { mergeDefaults } from "../src/internal.ts";
 
 const NOW = Date.UTC(2027, 2, 1);
 const backoff = { kind: "Constant", delaySeconds: 10 } as const;
@@ -142,10 +141,6 @@ describe("null", () => {
     expectTypeOf(state).toExtend<JobState<JobPolicy & { tag: null }>>();
     const list = { kind: "List", delaysSeconds: [1, null] } as never;
     expect(() => nextRetry({ backoff: list }, { failures: 1, now: 0 })).toThrow("delaysSeconds/1");
-  });
-
-  it("leaves room for a default", () => {
-    expect(mergeDefaults(empty, { backoffLimit: 4 })).toStrictEqual({ backoffLimit: 4 });
   });
 
   it("in the options counts as absent", () => {

@@ -1,5 +1,4 @@
 import type { FailurePolicy, JobPolicy } from "../model/spec.ts";
-import { withoutNullSettings } from "../parse/spec.ts";
 
 /** The settings of a queued Job that defaults can supply. */
 interface Settings extends Omit<JobPolicy, "name"> {
@@ -11,8 +10,7 @@ interface Settings extends Omit<JobPolicy, "name"> {
  * The Job with the defaults in the fields that it leaves out, except where a default would overrule
  * another field of the Job. The Job need not be valid: `createJob` checks the result.
  */
-export function mergeDefaults<T extends object>(given: T, defaults: Settings): T {
-  const job = withoutNullSettings(given);
+export function mergeDefaults<T extends object>(job: T, defaults: Settings): T {
   const missing = Object.entries({ ...defaults, ...overlapsOf(job, defaults) }).filter(
     ([field, value]) => value !== undefined && Reflect.get(job, field) === undefined,
   );

@@ -1,7 +1,7 @@
 import { debouncedDueAt, mayHaveSeconds, scheduleOfRun } from "@mesh/concurrency/internal";
 import { type Instant, isLabel, parseInstant, quote } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
-import { deadlineWithDelay } from "@mesh/jobs/internal";
+import { deadlineWithDelay, withoutNullSettings } from "@mesh/jobs/internal";
 import { rangeError, typeError } from "../errors/errors.ts";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import { DEFAULT_INPUT_BYTES, encodeInput } from "../model/input.ts";
@@ -26,12 +26,13 @@ import { checkInputSize, checkJob } from "../validation/input.ts";
 /** Validates a Job and builds its record. Throws if the Job is invalid. */
 export function recordOfJob(
   runtime: WorkerRuntime,
-  job: EnqueuedJob,
+  given: EnqueuedJob,
   namespace: string,
   uid?: string,
   child?: Pick<JobFacts, "parent" | "trace"> & { readonly id: string },
 ): JobRecord {
-  checkJob(job);
+  checkJob(given);
+  const job = withoutNullSettings(given);
   const { maxInputBytes: maxBytes = DEFAULT_INPUT_BYTES } = runtime;
   const limit = { maxBytes, of: job.id ?? `a Job for ${job.work}`, canBeRaised: true };
   const {
@@ -75,7 +76,7 @@ export function recordOfJob(
 }
 
 const givenFieldsOf = (job: object): readonly string[] =>
-  DEFAULTED.filter((field) => (Reflect.get(job, field) ?? null) !== null);
+  DEFAULTED.filter((field) => Reflect.get(job, field) !== undefined);
 
 /** What a new Job waits for, and its spec with a deadline that counts from `createdAt`. */
 interface Start {

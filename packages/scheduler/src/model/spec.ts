@@ -82,7 +82,7 @@ function withCheckedOptions(spec: EnqueuedSpec): EnqueuedSpec {
     }
   });
   const defaults = { backoffLimit, backoff, failurePolicy, countsLost };
-  const given: JobPolicy = { name, ...Object.fromEntries(valid) };
+  const given: JobPolicy = withoutNullSettings({ name, ...Object.fromEntries(valid) });
   const policy = storablePolicy(mergeDefaults(given, defaults));
   return { ...rest, ...policy, unchecked: { id, problem: problems.join("\n") || undefined } };
 }

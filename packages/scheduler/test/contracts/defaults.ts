@@ -124,6 +124,16 @@ export function defaultsContract(name: string, storeAt: StoreAt): void {
       expect(await world.worker.job(id)).toMatchObject({ attempts: 2 });
     });
 
+    it("gets the defaults for the settings that are null", async () => {
+      const world = worldOf(storeAt, defaults);
+      const empty: object = { backoffLimit: null, backoff: null, ttlSecondsAfterFailed: null };
+      const id = (await create(world, { work: "a", input: "fail", ...empty })) as string;
+      await world.pass();
+      expect(await world.worker.job(id)).toMatchObject({ attempts: 3 });
+      await world.pass(3600);
+      expect(await world.worker.job(id)).toBeUndefined();
+    });
+
     it("gets the defaults for the fields that it omits or leaves undefined", async () => {
       const world = worldOf(storeAt, defaults);
       const id = (await create(world, { work: "a", input: "fail", priority: undefined })) as string;
