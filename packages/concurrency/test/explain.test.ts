@@ -88,7 +88,7 @@ describe("one occurrence in a sentence", () => {
   it("without the decision about it there is no explanation", () => {
     expect(explainOccurrence([], at("13:00"))).toBeUndefined();
     expect(explainOccurrence([second], at("13:00"))).toBeUndefined();
-    expect(() => explainOccurrence([], new Date(Number.NaN))).toThrow("at.getTime()");
+    expect(() => explainOccurrence([], new Date(Number.NaN))).toThrow("at must be");
   });
 });
 
