@@ -28,8 +28,7 @@ function describeValues({ expressions, seconds, years }: Recurrence): string {
   const minutes = minuteValues(minuteLow, minuteHigh);
   const times = describeTimes({ hours: valuesOf(hour), minutes, seconds });
   const dates = withYears(describeDays(expressions, valuesOf(month)), years);
-  if (dates === "") return times;
-  // "At 09:00 in January" would read as one occurrence.
-  const needsEveryDay = dates.startsWith("in ") && !times.includes("every");
-  return `${times} ${needsEveryDay ? "every day " : ""}${dates}`;
+  // "At 09:00" and "At 09:00 in January" would read as one occurrence.
+  const needsEveryDay = /^(?:in |$)/.test(dates) && !times.includes("every");
+  return `${times} ${needsEveryDay ? "every day " : ""}${dates}`.trimEnd();
 }

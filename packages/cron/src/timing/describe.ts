@@ -21,10 +21,12 @@ export function describeTiming<InCall = true>(
   const { schedule = "", everySeconds, monthlyPosition, excludedDates = [] } = fields;
   const { dialect, everyWeeks, everyDays, startAt, endAt } = fields;
   const written = dialect === undefined ? schedule : `${schedule} (${dialect})`;
-  const expression = () =>
-    options.keepExpression
-      ? written
-      : describeCron(parseSchedule(schedule, { dialect })).slice(0, -1);
+  const expression = (): string => {
+    if (options.keepExpression) return written;
+    const text = describeCron(parseSchedule(schedule, { dialect })).slice(0, -1);
+    // These fields select some of the days, which "every day" would contradict.
+    return everyWeeks || everyDays || monthlyPosition ? text.replace(" every day", "") : text;
+  };
   const dates =
     excludedDates.length > 2 ? `${excludedDates.length} dates` : excludedDates.join(" and ");
   const parts = [

@@ -91,9 +91,7 @@ function describe(spec: Spec): string {
     at && isTimeZone(timezone) ? dateTime(Date.parse(at), timezone) : at;
   const text = describeTiming({ ...spec, startAt: local(spec.startAt), endAt: local(spec.endAt) });
   if (monthlyPosition !== undefined) return text;
-  return text
-    .replace(/^every/, "Every")
-    .replace(/^At ([\d:]+)(?=$|, (except|from|until|delayed))/, "$1 every day");
+  return text.replace(/^every/, "Every").replace(/^At (?=[\d:]+ every day(?:$|,))/, "");
 }
 
 function upcomingMarks(times: Timetable, spec: Spec, span: Span, after: number): readonly Drawn[] {
