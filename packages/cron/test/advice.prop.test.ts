@@ -25,7 +25,9 @@ function follow(text: string, parse: typeof safeParseCron | typeof admitSchedule
   for (let current = text, left = 6; left > 0; left -= 1) {
     const result = parse(current);
     if (result.ok) return current === text ? undefined : current;
-    const { help = "", range } = result.diagnostics[0] ?? {};
+    const { help = "", advice = "", range } = result.diagnostics[0] ?? {};
+    // Where the dialects disagree, the advice gives each meaning and the help only one.
+    if (advice.startsWith("set the dialect that")) return undefined;
     const [, written] = /^write ([\d*,/ -]+?)(?:$|;| \()/.exec(help) ?? [];
     if (written === undefined) return undefined;
     const index = current.slice(0, range?.start.offset).split(" ").length - 1;
@@ -68,11 +70,11 @@ it("a dialect is recommended only if it keeps every run; otherwise each is expla
   const property = fc.property(scheduleText, ({ text, dialect }) => {
     const [refused, meant] = [admitSchedule(text), admitSchedule(text, { dialect })];
     if (refused.ok || !meant.ok) return;
-    const help = refused.diagnostics[0]?.help ?? "";
-    const offered = [...help.matchAll(/"([a-z-]+)"/g)].map(([, name]) => name as CronDialect);
+    const advice = refused.diagnostics[0]?.advice ?? "";
+    const offered = [...advice.matchAll(/"([a-z-]+)"/g)].map(([, name]) => name as CronDialect);
     for (const other of offered) expect(runsOf(text, other), other).toEqual(runsOf(text, dialect));
-    expect(help).toContain(dialect);
-    if (offered.length === 0) expect(help).toContain(describeCron(meant.value).slice(1, -1));
+    expect(advice).toContain(dialect);
+    if (offered.length === 0) expect(advice).toContain(describeCron(meant.value).slice(1, -1));
   });
   await fc.assert(property, { examples });
 });

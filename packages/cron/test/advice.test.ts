@@ -8,6 +8,10 @@ function only(text: string): Diagnostic {
   return found;
 }
 
+const TIMES = "write the times at which it should run, such as */15 * * * * for every 15 minutes";
+const INTERVAL = "use an interval: everySeconds";
+const FIVE = "write five fields: minute, hour, day of month, month, weekday";
+const DAYS = "use values from 1 to 31";
 const CLOUDFLARE = 'set dialect to "cloudflare", where it runs at 00:00 on';
 
 describe("what admission says to an expression of another program", () => {
@@ -20,8 +24,8 @@ describe("what admission says to an expression of another program", () => {
     ["@every 8h", "write 0 */8 * * *"],
     ["@every 24h", "write 0 0 * * *"],
     ["@every 90m", "write two schedules, 0 */3 * * * and 30 1-22/3 * * *"],
-    ["@every 7m", "use an interval: everySeconds"],
-    ["@every 30s", "use an interval: everySeconds"],
+    ["@every 7m", TIMES, INTERVAL],
+    ["@every 30s", TIMES, INTERVAL],
     // More than five fields.
     [
       "0 9 * * * /usr/bin/report -v",
@@ -29,59 +33,72 @@ describe("what admission says to an expression of another program", () => {
     ],
     [
       "0 9 * * * 2026",
+      FIVE,
       "no dialect accepts it either: set the one that it was written for to see why",
     ],
-    ["0 0 9 * * *", "write 0 9 * * * (at 09:00) if the first field is seconds"],
+    ["0 0 9 * * *", "write 0 9 * * * (at 09:00 every day) if the first field is seconds"],
     ["cron(30 2 * * ? *)", "write 30 2 * * *"],
-    ["rate(5 minutes)", "use an interval: everySeconds"],
+    ["rate(5 minutes)", TIMES, INTERVAL],
     ["cron(0 9 ? * 2-6 *)", "write 0 9 * * 1-5"],
     [
       "0/5 * * * * ?",
+      FIVE,
       'set dialect to "cron-parser" or "quartz" or "spring", where it runs every 5 seconds',
     ],
-    ["30 0 9 * * *", 'set dialect to "cron-parser" or "spring", where it runs at 09:00:30'],
+    [
+      "30 0 9 * * *",
+      FIVE,
+      'set dialect to "cron-parser" or "spring", where it runs at 09:00:30 every day',
+    ],
     // The dialects disagree.
     [
       "0 0 9 ? * 2",
+      "write 0 9 * * 2 to run at 09:00 on Tuesday, or 0 9 * * 1 to run at 09:00 on Monday",
       "set the dialect that it was written for: " +
-        "in cron-parser and spring it runs at 09:00 on Tuesday (without a dialect: 0 9 * * 2); " +
-        "in quartz it runs at 09:00 on Monday (without a dialect: 0 9 * * 1)",
+        "in cron-parser and spring it runs at 09:00 on Tuesday; " +
+        "in quartz it runs at 09:00 on Monday",
     ],
     [
       "0 15 6 1-7 * MON",
+      "write 15 6 1-7 * 1 to run at 06:15 on the first Monday of the month",
       "set the dialect that it was written for: " +
         "in cron-parser it runs at 06:15 on the 1st through 7th of the month and on every Monday; " +
-        "in spring it runs at 06:15 on the first Monday of the month " +
-        "(without a dialect: 15 6 1-7 * 1)",
+        "in spring it runs at 06:15 on the first Monday of the month",
     ],
     [
       "0 18 * * 6L",
+      "use values from 0 to 6",
       "set the dialect that it was written for: " +
         "in cron-parser it runs at 18:00 on the last Saturday of the month; " +
         "in cloudflare it runs at 18:00 on the last Friday of the month",
     ],
     [
       "0 9 * * 7",
+      "write 0",
       "set the dialect that it was written for: " +
-        "in cron-parser and vixie it runs at 09:00 on Sunday (without a dialect: 0 9 * * 0); " +
-        "in cloudflare it runs at 09:00 on Saturday (without a dialect: 0 9 * * 6)",
+        "in cron-parser and vixie it runs at 09:00 on Sunday; " +
+        "in cloudflare it runs at 09:00 on Saturday",
     ],
     // Values that have an equivalent: the whole expression, all its errors fixed.
     ["0 9 ? JAN MON-FRI", "write 0 9 * 1 1-5"],
     ["0 9 * * MON#2", "write 0 9 8-14 * 1"],
     ["0 9 * * FRI#5", "write 0 9 29-31 * 5"],
     // Values that have none.
-    ["H 3 * * *", "choose a number, or parse it as cron-parser with a seed"],
+    ["H 3 * * *", "choose a number", "parse it as cron-parser with a seed"],
     ["0~30 3 * * *", "choose a number: nothing is picked at random"],
-    ["0 0 LW * *", `${CLOUDFLARE} the last weekday of the month`],
-    ["0 0 1W * *", `${CLOUDFLARE} the first weekday of the month`],
-    ["0 0 L-3 * *", `${CLOUDFLARE} the fourth-to-last day of the month`],
-    ["0 0 1W * ?", "set a dialect that has it, or select the day with monthlyPosition"],
+    ["0 0 LW * *", DAYS, `${CLOUDFLARE} the last weekday of the month`],
+    ["0 0 1W * *", DAYS, `${CLOUDFLARE} the first weekday of the month`],
+    ["0 0 L-3 * *", DAYS, `${CLOUDFLARE} the fourth-to-last day of the month`],
+    ["0 0 1W * ?", DAYS, "set a dialect that has it, or select the day with monthlyPosition"],
     ["0 9\u201317 * * *", "write a plain hyphen"],
     ["0 22-6 * * *", "write 22-23,0-6"],
-    ["TZ=UTC 0 9 * * *", "remove it and set timezone instead"],
-  ])("%s: %s", (text, help) => {
-    expect(only(text).help).toBe(help);
+    [
+      "TZ=UTC 0 9 * * *",
+      "remove it: a time zone is not part of the expression",
+      "set timezone in a schedule, or timeZone in a search",
+    ],
+  ])("%s: %s", (text, help, advice?: string) => {
+    expect(only(text)).toMatchObject({ help, ...(advice && { advice }) });
     const offered = /^write ((?:\S+ ){4}[^\s:]+)(?::|$)/.exec(help)?.[1];
     if (offered !== undefined) expect(admitCron(offered)).toMatchObject({ ok: true });
   });
@@ -90,7 +107,7 @@ describe("what admission says to an expression of another program", () => {
     expect(only("@reboot")).toMatchObject({
       code: "cron.macro",
       message: "@reboot means when the machine starts, which is not a time of day",
-      help: "start this work when the machine starts",
+      advice: "start this work when the machine starts",
     });
   });
 

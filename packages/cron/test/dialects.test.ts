@@ -197,11 +197,9 @@ describe("without a dialect", () => {
     ["0 0 9 ? * MON", '"cron-parser" or "quartz" or "spring"'],
     ["0 9 * * 0-7", '"cron-parser" or "vixie"'],
     ["@daily", '"cron-parser" or "vixie" or "kubernetes" or "spring"'],
-  ])("%j is refused, and the help names the dialects that accept it", (text, names) => {
-    const strict = admitCron(text);
-    const [before] = strict.ok ? [] : strict.diagnostics;
-    const help = `${before?.help}; to keep the text as it is, set dialect to ${names}`;
-    expect(refusal(text)).toEqual({ ...before, help });
+  ])("%j is refused, and the advice names the dialects that accept it", (text, names) => {
+    const advice = `to keep the text as it is, set dialect to ${names}`;
+    expect(refusal(text)).toMatchObject({ advice });
   });
 
   it("names no dialect for a text that none accepts", () => {

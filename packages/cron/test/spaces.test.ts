@@ -94,9 +94,9 @@ it.each([
   ["0 0 9 -1 * *", "cron-parser", "without a sign"],
   ["0 9, 1 * *", undefined, "a value on each side of the comma"],
   ["0 0 9, * * *", "cron-parser", "a value on each side of the comma"],
-  ["0 /5 * * * ?", undefined, '"quartz"'],
+  ["0 /5 * * * ?", undefined, "if the first field is seconds"],
   ["0 /5 25 * * ? 2030", "quartz", "from 0 to 23"],
-  ["TZ=UTC 0 9, 17 * * *", "cron-parser", "set timezone"],
+  ["TZ=UTC 0 9, 17 * * *", "cron-parser", "a time zone is not part"],
   ["0 9, 17 * * 1–5", "vixie", "plain hyphen"],
 ] as const)("%s in the dialect %s is not blamed on a space", (text, dialect, help) => {
   expect(errorOf(text, dialect)?.help).toContain(help);

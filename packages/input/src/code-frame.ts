@@ -28,7 +28,7 @@ export function formatDiagnostic(
   checkObject(diagnostic, "diagnostic");
   if (typeof source !== "string") checkString(source?.text, "source or source.text");
   const { text, file = diagnostic.file } = typeof source === "string" ? { text: source } : source;
-  const { severity, code, message, range, pointer, help, found, allowed } = diagnostic;
+  const { severity, code, message, range, pointer, help, advice, found, allowed } = diagnostic;
   const lines = [`${severity}[${code}]: ${visible(message)}`];
   if (range !== undefined) {
     const { line, column } = range.start;
@@ -43,6 +43,7 @@ export function formatDiagnostic(
     lines.push(`   = allowed: ${visible(allowed.join(", "))}`);
   }
   if (help !== undefined) lines.push(`   = help: ${visible(help)}`);
+  if (advice !== undefined) lines.push(`   = advice: ${visible(advice)}`);
   return lines.join("\n");
 }
 

@@ -32,10 +32,11 @@ export function describeProblems(headline: string, diagnostics: readonly Diagnos
   return `${headline}${many}${diagnostics.map(describe).join("")}`;
 }
 
-function describe({ pointer, message, found, help }: Diagnostic): string {
+function describe({ pointer, message, found, help, advice }: Diagnostic): string {
   const where = pointer ? `${pointer}: ` : "";
   const what = found === undefined || message.includes(found) ? "" : `, found ${found}`;
-  return `\n  ${where}${message}${what}${help === undefined ? "" : `\n    help: ${help}`}`;
+  const fix = (help ? `\n    help: ${help}` : "") + (advice ? `\n    advice: ${advice}` : "");
+  return `\n  ${where}${message}${what}${fix}`;
 }
 
 /**

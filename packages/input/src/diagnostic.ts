@@ -23,8 +23,10 @@ export interface Diagnostic {
   readonly found?: string;
   /** The values or names that are allowed instead. */
   readonly allowed?: readonly string[];
-  /** How to correct the input. */
+  /** How the person who wrote the input can correct it. */
   readonly help?: string;
+  /** What a reader who can change other settings may do instead, such as choosing a dialect. */
+  readonly advice?: string;
   readonly related?: readonly Diagnostic[];
 }
 
@@ -38,7 +40,7 @@ export function problem(
   code: string,
   pointer: string,
   message: string,
-  more: Pick<Diagnostic, "found" | "allowed" | "help"> = {},
+  more: Pick<Diagnostic, "found" | "allowed" | "help" | "advice"> = {},
 ): Diagnostic {
   return { code, severity: "error", message, pointer, ...more };
 }

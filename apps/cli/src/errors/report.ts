@@ -106,13 +106,20 @@ export function refused(error: ApiError, subject?: string): CommandError {
     exitCode: badContent.has(error.status) ? 2 : 1,
     code,
     message: about + (one?.message ?? message),
-    help: helpHere[code] ?? help ?? one?.help ?? helpFor(error.status),
+    help: helpHere[code] ?? help ?? (one && fixOf(one)) ?? helpFor(error.status),
     diagnostics,
     frames: listed.length === 0 ? [] : [listed.join("\n")],
   });
 }
 
-function findingLine({ pointer, message, help }: Diagnostic): string {
+/** The help of a diagnostic and its advice, for output that has one line for both. */
+function fixOf({ help, advice }: Diagnostic): string | undefined {
+  return advice === undefined ? help : `${help}; ${advice}`;
+}
+
+function findingLine(diagnostic: Diagnostic): string {
+  const { pointer, message } = diagnostic;
+  const help = fixOf(diagnostic);
   const place = pointer === undefined || pointer === "" ? "" : `${pointer}: `;
   return printable(`${place}${message}${help === undefined ? "" : ` (${help})`}`);
 }

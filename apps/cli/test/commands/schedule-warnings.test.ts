@@ -89,7 +89,10 @@ it.each([
 it.each([
   [{ schedule: "H 3 * * *" }, "choose a number"],
   [{ schedule: "H 3 * * *", dialect: "cron-parser" }, "choose a number"],
-  [{ schedule: "TZ=UTC 0 3 * * *", dialect: "cron-parser" }, "remove it and set timezone instead"],
+  [
+    { schedule: "TZ=UTC 0 3 * * *", dialect: "cron-parser" },
+    "remove it: a time zone is not part of the expression",
+  ],
 ])("the help for %j names no argument of a function", (fields, help) => {
   expect(safeParseManifest(JSON.parse(manifest(fields)))).toMatchObject({
     diagnostics: [{ help }],

@@ -12,6 +12,7 @@ import {
 } from "../dialects/notes.ts";
 import { convertFields, convertMacro, datesOfWeek, splitQuartz } from "../dialects/schedule.ts";
 import type { CronExpression } from "../model/expression.ts";
+import { FIELD_ORDER } from "../model/field-rules.ts";
 import { bitsOf } from "../parse/parse.ts";
 import { hasMinuteStar } from "../parse/schedule-bits.ts";
 import { admitTimeZone } from "../zones/names.ts";
@@ -124,8 +125,9 @@ function readEntry(line: Part, userColumn: boolean, time: ZoneOptions, addNote: 
   const [next] = splitWords(command, 1);
   if (next && SIXTH_FIELD.test(next.text)) {
     const message = "expected a command, found a sixth field";
-    const help = "a crontab has five fields: read this with the dialect that it was written for";
-    return addNote(next, { code: "fields", message, help });
+    const help = `write five fields before the command: ${FIELD_ORDER}`;
+    const advice = "read this with the dialect that it was written for";
+    return addNote(next, { code: "fields", message, help, advice });
   }
   const user = userColumn && next ? { user: next.text } : {};
   if (userColumn && next) command = after(command, next.text.length);
@@ -219,13 +221,13 @@ export const readQuartz: ReadLine = (line, addNote) => {
   const count = splitWords(line, 8).length;
   if (second && (count === 6 || count === 7) && !/^00?$/.test(second.text)) {
     const message = `the seconds are ${second.text}, but a schedule always starts at second 0 here`;
-    return addNote(second, { code: "no-equal", message, help: KEEP_DIALECT });
+    return addNote(second, { code: "no-equal", message, help: "write 0", advice: KEEP_DIALECT });
   }
   const { fields: words, year } = splitQuartz(line, QUARTZ, addNote) ?? {};
   if (words === undefined) return undefined;
   if (year && year.text !== "*") {
     const message = `the year is ${year.text}, but five fields apply to every year`;
-    return addNote(year, { code: "no-equal", message, help: KEEP_DIALECT });
+    return addNote(year, { code: "no-equal", message, help: "write *", advice: KEEP_DIALECT });
   }
   const schedule = after(upTo(line, words[5]), words[0].text.length);
   const fields = convertNthWeekday(words.slice(1, 6), addNote);

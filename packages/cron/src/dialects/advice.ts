@@ -3,40 +3,61 @@ import { describeCron } from "../format/describe.ts";
 import { join } from "../format/describe-words.ts";
 import type { CronDialect, CronSchedule } from "../model/schedule.ts";
 import { USE_DIALECT } from "../parse/diagnose.ts";
-import { characterMistake, type FieldCount, spaceHelp } from "../parse/mistakes.ts";
+import { characterMistake, type FieldCount, isReplacement, spaceHelp } from "../parse/mistakes.ts";
 import { isSatisfiable } from "../parse/parse.ts";
-import { extensionHelp } from "./fields.ts";
+import { extensionFix } from "./fields.ts";
 import { CRON_DIALECTS, readSchedule } from "./read.ts";
-import { macroAdvice } from "./steps.ts";
+import { macroWording } from "./steps.ts";
 
-// Help for an expression that was written for another cron program. The help must not change what
-// the text means, so it never guesses the program: every dialect parses the text, and a rewrite is
-// suggested only if all that accept it agree. This is separate from `parseCron`, so that a bundle
-// with only that parser stays small.
+// Help and advice for an expression that was written for another cron program. The help is for the
+// person who typed it, so it only changes the text. The advice names dialects and other settings.
+//
+// Every dialect parses the text, and a rewrite of the whole text either has the meaning on which
+// they all agree, or states its meaning. This is separate from `parseCron`, so that a bundle with
+// only that parser stays small.
 
-/** The error of the strict parser, with help for a text that was written for another program. */
-export function adviseStrict(text: string, error: Diagnostic, takesDialect: boolean): Diagnostic {
+/** The error of the strict parser, improved for a text that was written for another program. */
+export function adviseStrict(text: string, error: Diagnostic): Diagnostic {
   if (error.code === "cron.too-long") return error;
   const words = text.trim().split(/\s+/);
   const readings = readingsOf(text);
-  const help =
-    helpToRewrite(readings, takesDialect) ?? helpToChoose(readings) ?? helpWithout(words, error);
-  return { ...error, ...(help && { help }), ...macroAdvice(words) };
+  const fix =
+    fixByRewriting(readings) ?? fixByChoosing(readings, error) ?? fixWithout(words, error);
+  return withFix(error, macroWording(words) ?? fix);
 }
 
 /**
- * Improves the help of a dialect's error: if another dialect accepts the text, the help names that
- * dialect and says what the text means there.
+ * Improves a dialect's error: if another dialect accepts the text, the advice names that dialect
+ * and says what the text means there.
  */
 export function adviseDialect(text: string, dialect: CronDialect, error: Diagnostic): Diagnostic {
   if (error.code === "crontab.too-long") return error;
   const words = text.trim().split(/\s+/);
-  const other = helpToChoose(readingsOf(text));
-  const space = spaceHelpIn(text.trim(), dialect);
-  const help = other
-    ? `if it is from another program, ${other}; otherwise ${space ?? error.help}`
-    : (space ?? (error.code === "crontab.fields" && hasCommand(words) && REMOVE_COMMAND));
-  return { ...error, ...(help && { help }), ...macroAdvice(words) };
+  const other = adviceToChoose(readingsOf(text));
+  const isCommand = !other && error.code === "crontab.fields" && hasCommand(words);
+  const help = spaceHelpIn(text.trim(), dialect) ?? (isCommand ? REMOVE_COMMAND : error.help);
+  const advice = other ? `if it is from another program, ${other}` : error.advice;
+  const macro = macroWording(words, (fields) => inDialect(fields, dialect));
+  return withFix(error, macro ?? { help, advice });
+}
+
+/** The help and the advice that replace those of an error. */
+interface Fix {
+  readonly message?: string;
+  readonly help?: string | undefined;
+  readonly advice?: string | undefined;
+}
+
+function withFix({ advice: _, ...error }: Diagnostic, fix: Fix): Diagnostic {
+  const { message = error.message, help, advice } = fix;
+  return { ...error, message, ...(help && { help }), ...(advice && { advice }) };
+}
+
+/** Five fields whose weekday is `*`, in the syntax of a dialect. */
+function inDialect(fields: string, dialect: CronDialect): string {
+  if (dialect === "quartz") return `0 ${fields.slice(0, -1)}?`;
+  if (dialect === "eventbridge") return `${fields.slice(0, -1)}? *`;
+  return dialect === "spring" ? `0 ${fields}` : fields;
 }
 
 const FIELD_COUNTS: Readonly<Record<CronDialect, FieldCount>> = {
@@ -79,7 +100,7 @@ function readingsOf(text: string): Readings {
  * Help that gives the equivalent five strict fields. `undefined` if the dialects disagree on what
  * the text means, or if five strict fields cannot express it.
  */
-function helpToRewrite([only, other]: Readings, takesDialect: boolean): string | undefined {
+function fixByRewriting([only, other]: Readings): Fix | undefined {
   if (only === undefined || other !== undefined) return undefined;
   const [meaning, schedules] = only;
   const shortest = shortestStrictText(schedules);
@@ -87,8 +108,24 @@ function helpToRewrite([only, other]: Readings, takesDialect: boolean): string |
   // State the assumption: the dialect read the first of six fields as seconds, but the user may
   // have meant the last as a year.
   const assumption = schedules[0]?.hasSeconds ? ` (${meaning}) if the first field is seconds` : "";
-  const write = `write ${shortest}${assumption}`;
-  return takesDialect ? `${write}; to keep the text as it is, ${setDialect(schedules)}` : write;
+  const advice = `to keep the text as it is, ${setDialect(schedules)}`;
+  return { help: `write ${shortest}${assumption}`, advice };
+}
+
+/**
+ * The fix for a text that dialects accept but that has no single rewrite. The strict parser's own
+ * replacement stands, such as 0 for the weekday 7. Otherwise the help offers each meaning that five
+ * strict fields can express.
+ */
+function fixByChoosing(readings: Readings, { help }: Diagnostic): Fix | undefined {
+  const advice = adviceToChoose(readings);
+  if (advice === undefined) return undefined;
+  const choices = readings.flatMap(([meaning, schedules]) => {
+    const strict = shortestStrictText(schedules);
+    return strict ? `${strict} to run ${meaning}` : [];
+  });
+  const hasChoices = choices.length > 0 && !isReplacement(help);
+  return { help: hasChoices ? `write ${choices.join(", or ")}` : help, advice };
 }
 
 const shortestStrictText = (schedules: readonly CronSchedule[]): string | undefined =>
@@ -99,14 +136,12 @@ function strictText({ expressions: [rule, other], seconds, years }: CronSchedule
   return isStrict && !years && seconds.at(-1) === 0 ? [rule.cron.source] : [];
 }
 
-function helpToChoose(readings: Readings): string | undefined {
+function adviceToChoose(readings: Readings): string | undefined {
   const [first, second] = readings;
   if (second === undefined) return first && `${setDialect(first[1])}, where it runs ${first[0]}`;
-  const each = readings.map(([meaning, all]) => {
-    const names = join(all.map(({ dialect }) => `${dialect}`));
-    const strict = shortestStrictText(all);
-    return `in ${names} it runs ${meaning}${strict ? ` (without a dialect: ${strict})` : ""}`;
-  });
+  const each = readings.map(
+    ([meaning, all]) => `in ${join(all.map(({ dialect }) => `${dialect}`))} it runs ${meaning}`,
+  );
   return `set the dialect that it was written for: ${each.join("; ")}`;
 }
 
@@ -120,11 +155,11 @@ const REMOVE_COMMAND =
 
 const hasCommand = (words: readonly string[]): boolean => !SIXTH_FIELD.test(words[5] ?? "*");
 
-/** Help for a text that no dialect accepts. */
-function helpWithout(words: readonly string[], error: Diagnostic): string | false {
-  const { code, found = "", help } = error;
-  if (help !== USE_DIALECT) return false;
-  if (code === "cron.fields" && hasCommand(words)) return REMOVE_COMMAND;
-  if (code === "cron.extension" && /^[HL]|W$|~/.test(found)) return extensionHelp(found);
-  return "no dialect accepts it either: set the one that it was written for to see why";
+/** The fix for a text that no dialect accepts. */
+function fixWithout(words: readonly string[], error: Diagnostic): Fix {
+  const { code, found = "", help = "", advice } = error;
+  if (advice !== USE_DIALECT) return error;
+  if (code === "cron.fields" && hasCommand(words)) return { help: REMOVE_COMMAND };
+  if (code === "cron.extension" && /^[HL]|W$|~/.test(found)) return extensionFix(found, help);
+  return { advice: "no dialect accepts it either: set the one that it was written for to see why" };
 }

@@ -1,6 +1,6 @@
 import { type FieldRule, valueOfName } from "../model/field-rules.ts";
 import { correctedField } from "../parse/corrected-field.ts";
-import { characterMistake, invalidItemHelp, REMOVE_ZEROS } from "../parse/mistakes.ts";
+import { characterMistake, invalidItemHelp, REMOVE_ZEROS, valuesHelp } from "../parse/mistakes.ts";
 import { CLOUDFLARE, CRON_PARSER, type Dialect } from "./dialect.ts";
 import type { AddNote, Note, Part } from "./notes.ts";
 import { unreachedStep } from "./steps.ts";
@@ -33,7 +33,12 @@ export function readField(
   return [...values].sort((a, b) => a - b);
 }
 
-function readItem(item: Part, rule: FieldRule, dialect: Dialect, addNote: AddNote) {
+function readItem(
+  item: Part,
+  rule: FieldRule,
+  dialect: Dialect,
+  addNote: AddNote,
+): readonly number[] | undefined {
   const match = dialect.item.exec(item.text);
   if (match === null) return addNote(item, syntaxNote(item.text, rule, dialect));
   const { name, min, max } = rule;
@@ -112,12 +117,17 @@ function expandRange(first: number, last: number, step: number, { key, min, max 
   return values;
 }
 
-/** What to write instead of an item with `H`, `~`, `L`, `W` or `#` that is not accepted. */
-export function extensionHelp(item: string): string {
-  if (/^H/i.test(item)) return "choose a number, or parse it as cron-parser with a seed";
-  if (item.includes("~")) return "choose a number: nothing is picked at random";
-  return "set a dialect that has it, or select the day with monthlyPosition";
+/**
+ * What to do about an item with `H`, `~`, `L`, `W` or `#` that is not accepted. `help` says which
+ * values the field takes.
+ */
+export function extensionFix(item: string, help: string): Pick<Note, "help" | "advice"> {
+  if (/^H/i.test(item)) return { help: CHOOSE, advice: "parse it as cron-parser with a seed" };
+  if (item.includes("~")) return { help: `${CHOOSE}: nothing is picked at random` };
+  return { help, advice: "set a dialect that has it, or select the day with monthlyPosition" };
 }
+
+const CHOOSE = "choose a number";
 
 function syntaxNote(text: string, rule: FieldRule, dialect: Dialect): Note {
   const { name, key } = rule;
@@ -125,18 +135,26 @@ function syntaxNote(text: string, rule: FieldRule, dialect: Dialect): Note {
     return {
       code: "no-equal",
       message: `${name} has ${text}, which needs a seed`,
-      help: "pass a seed to parseSchedule; formatCron then gives a text that you can store",
+      help: CHOOSE,
+      advice: "pass a seed to parseSchedule; formatCron then gives a text that you can store",
     };
   }
   const short = withShortNames(text, rule);
   if (short !== text) {
     const message = `${name} has ${text}, but a name has three letters`;
-    return { code: "syntax", message, help: `write ${short}` };
+    const isValid =
+      dialect.positions?.weekday.test(short) ||
+      readItem({ text: short, at: 0 }, rule, dialect, () => undefined);
+    return { code: "syntax", message, help: isValid ? `write ${short}` : "shorten the name" };
   }
   if (/[#~]|^L|^H\b|\d[LW]$|^[a-z]{3}L$/i.test(text)) {
     const forms = key.startsWith("day") && !/^H|~/i.test(text) && dialect.positions?.forms;
-    const help = forms ? `use ${forms}` : extensionHelp(text);
-    return { code: "no-equal", message: `${name} has ${text}, which is not supported here`, help };
+    const fix = forms ? { help: `use ${forms}` } : extensionFix(text, valuesHelp(rule));
+    return {
+      code: "no-equal",
+      message: `${name} has ${text}, which is not supported here`,
+      ...fix,
+    };
   }
   const found = text === "" ? "an empty item" : `${text}, which ${dialect.name} does not know`;
   return { code: "syntax", message: `${name} has ${found}`, help: syntaxHelp(text) };

@@ -35,6 +35,7 @@ export interface Note {
   readonly code: string;
   readonly message: string;
   readonly help: string;
+  readonly advice?: string;
   readonly severity?: "warning";
   readonly allowed?: readonly string[];
 }

@@ -1,7 +1,7 @@
 import type { Diagnostic, ParseResult } from "@mesh/input";
 import { FIELD_ORDER, type FieldRule } from "../model/field-rules.ts";
 import type { CronDialect, CronSchedule } from "../model/schedule.ts";
-import { characterMistake } from "../parse/mistakes.ts";
+import { characterMistake, REMOVE_ZONE } from "../parse/mistakes.ts";
 import { convertDays, isEitherDay } from "./days.ts";
 import {
   CLOUDFLARE,
@@ -32,7 +32,7 @@ import {
   type Split,
   splitQuartz,
 } from "./schedule.ts";
-import { type Advice, macroAdvice, STEP_UNREACHED } from "./steps.ts";
+import { type MacroWording, macroWording, STEP_UNREACHED } from "./steps.ts";
 
 const DIALECTS: Readonly<Record<CronDialect, Dialect>> = {
   "cron-parser": CRON_PARSER,
@@ -110,7 +110,8 @@ function eitherDay(whole: Part, [, , , date, , weekday]: SixFields): Diagnostic 
     code: "either-day",
     severity: "warning",
     message: `one matching day field is enough: it runs on ${days}`,
-    help: "if a day must match both, use five fields without a dialect, or six in spring",
+    help: "write * in one of the two day fields, unless both sets of days are meant",
+    advice: "if a day must match both, use five fields without a dialect, or six in spring",
   });
   return notes[0] as Diagnostic;
 }
@@ -118,9 +119,8 @@ function eitherDay(whole: Part, [, , , date, , weekday]: SixFields): Diagnostic 
 function splitFields(whole: Part, dialect: Dialect, addNote: AddNote): Split | undefined {
   const [zone] = /^(?:CRON_)?TZ=\S*/i.exec(whole.text) ?? [];
   if (zone !== undefined) {
-    const help = "remove it, and set timezone in a schedule or timeZone in a search";
     const part = { text: zone, at: whole.at };
-    return addNote(part, { code: "syntax", message: `${zone} sets a time zone`, help });
+    return addNote(part, { code: "syntax", message: `${zone} sets a time zone`, ...REMOVE_ZONE });
   }
   if (dialect === QUARTZ) return splitQuartz(whole, dialect, addNote);
   if (dialect === EVENTBRIDGE) return splitEventBridge(whole, addNote);
@@ -145,7 +145,7 @@ function splitFields(whole: Part, dialect: Dialect, addNote: AddNote): Split | u
 function splitEventBridge(whole: Part, addNote: AddNote): Split | undefined {
   const [, kind, text = ""] = /^(cron|rate|at)\((.*)\)$/.exec(whole.text) ?? [];
   if (kind === "rate" || kind === "at") {
-    return addNote(whole, { code: "no-equal", ...(macroAdvice([whole.text]) as Advice) });
+    return addNote(whole, { code: "no-equal", ...(macroWording([whole.text]) as MacroWording) });
   }
   const inner = kind ? { text, at: whole.at + "cron(".length } : whole;
   return splitQuartz(inner, EVENTBRIDGE, addNote);

@@ -77,7 +77,7 @@ export function admitSchedule(
 export function admitCron(text: string): ParseResult<CronExpression>;
 export function admitCron(text: string, options?: unknown): ParseResult<CronExpression> {
   refuseOptions(options);
-  const result = readStrict(text, false);
+  const result = readStrict(text);
   if (!result.ok || isSatisfiable(result.value)) return result;
   return { ok: false, diagnostics: [neverOccurs(result.value)] };
 }
@@ -110,7 +110,7 @@ function read(text: string, options: ParseScheduleOptions): ParseResult<CronSche
   checkDialect(dialect);
   const seed = options.seed === undefined ? undefined : checkId(options.seed, "seed");
   if (dialect === undefined) {
-    const result = readStrict(text, true);
+    const result = readStrict(text);
     return result.ok ? { ...result, value: frozen(strictSchedule(result.value)) } : result;
   }
   const result = readSchedule(text, dialect, seed);
@@ -140,10 +140,10 @@ function refuseUnknown({ dialect: _, seed: __, ...others }: ParseScheduleOptions
   );
 }
 
-function readStrict(text: string, takesDialect: boolean): ParseResult<CronExpression> {
+function readStrict(text: string): ParseResult<CronExpression> {
   const result = safeParseCron(text);
   if (!result.ok) {
-    const diagnostics = result.diagnostics.map((one) => adviseStrict(text, one, takesDialect));
+    const diagnostics = result.diagnostics.map((one) => adviseStrict(text, one));
     return { ok: false, diagnostics };
   }
   const warnings = [...result.warnings];

@@ -13,7 +13,7 @@ import {
   type Part,
   splitWords,
 } from "./notes.ts";
-import { macroAdvice } from "./steps.ts";
+import { macroWording } from "./steps.ts";
 
 /** The greatest length of a schedule, both as it was found and after it is converted. */
 export const MAX_SCHEDULE = 256;
@@ -39,8 +39,8 @@ export function expandMacro(
   const { text } = macro;
   const source = macros[text];
   if (source !== undefined) return source;
-  const advice = macroAdvice(text.split(/[ \t]+/));
-  if (advice !== undefined) return addNote(macro, { code: "no-equal", ...advice });
+  const wording = macroWording(text.split(/[ \t]+/));
+  if (wording !== undefined) return addNote(macro, { code: "no-equal", ...wording });
   const allowed = Object.keys(macros);
   const word = text.toLowerCase();
   // For a macro that the dialect lacks, the help gives the equivalent fields. Sunday is written as

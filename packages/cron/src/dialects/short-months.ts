@@ -19,7 +19,8 @@ export function shortMonths(rules: readonly DayRule[]): Note | undefined {
     code: "cron.short-months",
     severity: "warning",
     message: `it does not run in ${nameMonths(short)}${except}: there is no day ${earliest}`,
-    help: "for the last day of each month, use * with monthlyPosition -1, or L in a dialect",
+    help: "use a day from 1 to 28 to run in every month",
+    advice: "for the last day of each month, use * with monthlyPosition -1, or L in a dialect",
   };
 }
 

@@ -8,7 +8,16 @@ import {
   valueOfName,
 } from "../model/field-rules.ts";
 import { correctedField } from "./corrected-field.ts";
-import { characterMistake, invalidItemHelp, REMOVE_ZEROS, SHORTEN, spaceHelp } from "./mistakes.ts";
+import {
+  characterMistake,
+  invalidItemHelp,
+  isReplacement,
+  REMOVE_ZEROS,
+  REMOVE_ZONE,
+  SHORTEN,
+  spaceHelp,
+  valuesHelp,
+} from "./mistakes.ts";
 import { MAX_LENGTH, type Stop, scan, stopIn } from "./scan.ts";
 
 /** A syntax error: its diagnostic, and the details that only `CronSyntaxError` has. */
@@ -31,6 +40,7 @@ interface Wording {
   readonly message: string;
   readonly why: string;
   readonly help: string;
+  readonly advice?: string;
   readonly found?: string;
   readonly allowed?: readonly string[];
 }
@@ -82,14 +92,14 @@ const MAX_SHOWN = 60;
  * the problem), why, and how to fix it. It shows at most 60 characters of the text.
  */
 export function formatProblem({ diagnostic, why }: Problem, text: string): string {
-  const { message, range, help } = diagnostic;
+  const { message, range, help, advice } = diagnostic;
   const start = range ? range.start.offset : 0;
   const end = range ? range.end.offset : 0;
   const from = start > MAX_SHOWN / 2 && text.length > MAX_SHOWN ? start - MAX_SHOWN / 2 : 0;
   const shown = text.slice(from, from + MAX_SHOWN).replace(/[\t\r\n]/g, " ");
   const carets = "^".repeat(Math.max(1, Math.min(end, from + MAX_SHOWN) - start));
   const mark = `${" ".repeat(start - from)}${carets} ${why}`;
-  return `${message}\n  ${shown.trimEnd()}\n  ${mark}\nhelp: ${help}`;
+  return `${message}\n  ${shown.trimEnd()}\n  ${mark}\nhelp: ${help}${advice ? `\nadvice: ${advice}` : ""}`;
 }
 
 function characterProblem(whole: Part, report: Report): Problem | undefined {
@@ -115,7 +125,7 @@ function prefixProblem(whole: Part, report: Report): Problem | undefined {
       code: "timezone-prefix",
       message: `${word} sets a time zone`,
       why: "only the five fields are allowed",
-      help: "remove it and set timezone instead",
+      ...REMOVE_ZONE,
     });
   }
   return undefined;
@@ -125,12 +135,13 @@ function fieldsProblem(whole: Part, report: Report): Problem {
   const fields = split(whole, /[ \t]+/g);
   const count = whole.text === "" ? 0 : fields.length;
   if (count !== 5) return countProblem(whole, fields, count, report);
-  // If both day fields are restricted, do not suggest a rewrite: other cron programs run when
-  // either field matches, so the strict form would run on different days.
+  // If both day fields are restricted, a replacement states its condition: other cron programs run
+  // when either field matches, so the strict form would run on different days.
   const hasBothDays = [2, 4].every((index) => /\w/.test((fields[index] as Part).text));
   const inField: Report = (part, wording, rule) => {
-    const isUnsafe = hasBothDays && wording.help.startsWith("write");
-    return report(part, isUnsafe ? { ...wording, help: USE_DIALECT } : wording, rule);
+    if (!hasBothDays || !isReplacement(wording.help)) return report(part, wording, rule);
+    const help = `${wording.help} if a day must match both day fields; otherwise use two schedules`;
+    return report(part, { ...wording, help, advice: USE_DIALECT }, rule);
   };
   const problems = fields.map((field, index) => {
     const rule = FIELDS[index] as FieldRule;
@@ -147,15 +158,15 @@ function countProblem(
   report: Report,
 ): Problem {
   const first = fields[5] ?? whole;
+  const space = spaceHelp(whole.text, [5, 5], (joined) => scan(joined) !== undefined);
   return report(
     { text: whole.text.slice(first.at - whole.at), at: first.at },
     {
       code: "fields",
       message: `expected 5 fields, found ${count}`,
       why: FIELD_ORDER,
-      help:
-        spaceHelp(whole.text, [5, 5], (joined) => scan(joined) !== undefined) ??
-        (count > 5 ? USE_DIALECT : `write five fields: ${FIELD_ORDER}`),
+      help: space ?? `write five fields: ${FIELD_ORDER}`,
+      ...(count > 5 && !space && { advice: USE_DIALECT }),
       found: `${count}`,
       allowed: ["5"],
     },
@@ -203,11 +214,12 @@ function fieldProblem(
       return report(found, { code: "step", message, why: "a step is 1 or more", help }, rule);
     }
     case "stepOnValue": {
+      const steps = Number(last) > 0 ? `, or ${first}-${max}/${last} for steps from it` : "";
       const wording = {
         code: "step-on-value",
         message: `${name} has a step after a single value`,
         why: "cron programs read this differently",
-        help: `write ${first} for this value only, or ${first}-${max}/${last} for steps from it`,
+        help: `write ${first} for this value only${steps}`,
       };
       return report(found, wording, rule);
     }
@@ -224,15 +236,15 @@ function itemProblem(field: Part, rule: FieldRule, stoppedAt: number, report: Re
   };
   const { text } = item;
   const word = /[A-Z]{3,}/i.exec(text);
+  const unsupported = { help: valuesHelp(rule), advice: USE_DIALECT };
   if (word && FIELDS.some((other) => valueOfName(word[0], other) !== undefined)) {
     const wording = {
       code: "name",
       message: `${name} value ${word[0]} is a name`,
       why: "only numbers are allowed",
-      help:
-        /#|\w{3}L$/i.test(text) && rule.max === 6
-          ? USE_DIALECT
-          : (correctionHelp(field.text, rule) ?? `use values from ${rule.min} to ${rule.max}`),
+      ...(/#|\w{3}L$/i.test(text) && rule.max === 6
+        ? unsupported
+        : { help: correctionHelp(field.text, rule) ?? valuesHelp(rule) }),
     };
     return report({ text: word[0], at: item.at + word.index }, wording, rule);
   }
@@ -242,7 +254,7 @@ function itemProblem(field: Part, rule: FieldRule, stoppedAt: number, report: Re
       code: "extension",
       message: `${name} value ${text} is not supported`,
       why,
-      help: text === "?" ? "write *" : USE_DIALECT,
+      ...(text === "?" ? { help: "write *" } : unsupported),
     };
     return report(item, wording, rule);
   }

@@ -1,3 +1,5 @@
+import type { FieldRule } from "../model/field-rules.ts";
+
 // The wording for mistakes that are the same in the strict form and in every dialect.
 
 /** A character that no expression can have, with its offset in the text. */
@@ -11,6 +13,18 @@ export interface CharacterMistake {
 
 export const SHORTEN = "use ranges and steps, or several schedules";
 export const REMOVE_ZEROS = "remove the leading zeros";
+export const REMOVE_ZONE = {
+  help: "remove it: a time zone is not part of the expression",
+  advice: "set timezone in a schedule, or timeZone in a search",
+} as const;
+
+/** Whether a help gives the text to write, and not only a rule. */
+export const isReplacement = (help = ""): boolean => /^write [\d*]/.test(help);
+
+/** The help for a name or an extension for which there is no replacement. */
+export function valuesHelp({ min, max }: FieldRule): string {
+  return `use values from ${min} to ${max}`;
+}
 
 /** The first line break or character outside ASCII. `start` is the offset of `source`. */
 export function characterMistake(source: string, start: number): CharacterMistake | undefined {

@@ -96,11 +96,13 @@ const NEVER = {
 function findConflicts(timing: Timing, zoned: Zoned): Diagnostic[] {
   const { schedule, dialect, everySeconds, everyWeeks, everyDays, monthlyPosition, dst } = timing;
   if (everySeconds === undefined) {
-    const help = "set schedule to a cron expression, or set everySeconds";
-    if (schedule === "")
-      return [problem("shape.empty", "/schedule", "must not be empty", { help })];
+    const fix = {
+      help: "write a cron expression, such as 0 9 * * *",
+      advice: "for an interval, set everySeconds",
+    };
+    if (schedule === "") return [problem("shape.empty", "/schedule", "must not be empty", fix)];
     if (schedule) return checkCycle(timing, zoned);
-    return [problem("shape.missing", "/schedule", "schedule is missing", { help })];
+    return [problem("shape.missing", "/schedule", "schedule is missing", fix)];
   }
   const isOnce = dst === "Once";
   const conflicts = { schedule, dialect, everyWeeks, everyDays, monthlyPosition, dst: isOnce };

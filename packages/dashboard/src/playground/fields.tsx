@@ -65,12 +65,13 @@ interface ParseErrorProps {
 
 /** What is wrong with the expression, and what it means in the dialects that accept it. */
 export function ParseError({ text, error, corrections, onTry }: ParseErrorProps) {
-  // The strict parser's help would repeat the corrections. A dialect's says how to stay in it.
-  const isRepeated = corrections.length > 0 && error.code.startsWith("cron.");
+  // The advice would repeat the corrections.
+  const advice = corrections.length === 0 && error.advice;
   return (
     <>
       <p class={isUnfinished(text, error) ? "quiet" : "bad"}>{sentence(error.message)}</p>
-      {error.help && !isRepeated && <p class="quiet">{sentence(error.help)}</p>}
+      {error.help && <p class="quiet">{sentence(error.help)}</p>}
+      {advice && <p class="quiet">{sentence(advice)}</p>}
       {corrections.map(({ expression, dialects, description, timeZone }) => (
         <p class="row" key={description}>
           <span class="quiet">

@@ -41,7 +41,7 @@ it("runs a schedule in its dialect, and compares manifests by that dialect's def
   const { warnings } = await apply({ ...daily, timezone: "Europe/Belgrade" });
   expect(warnings.map(({ code }) => code)).toContain("schedule.dialect-clock-change");
   await expect(apply({ schedule: "@daily" })).rejects.toMatchObject({
-    error: { diagnostics: [{ help: expect.stringContaining("set dialect to") }] },
+    error: { diagnostics: [{ advice: expect.stringContaining("set dialect to") }] },
   });
 });
 

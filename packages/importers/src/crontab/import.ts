@@ -204,8 +204,9 @@ const AT_BOOT: Obstacle = {
 };
 
 /** Replaces advice for callers of the library with advice that someone who imports can follow. */
-function betterHelp(error: Diagnostic): Diagnostic {
-  if (!error.help?.includes("dialect")) return error;
+function betterHelp(diagnostic: Diagnostic): Diagnostic {
+  const { advice, ...error } = diagnostic;
+  if (!advice?.includes("dialect")) return diagnostic;
   // Removing a field is not enough: programs with six fields also number weekdays differently.
   const help =
     "a crontab has no seconds or year: write a CronJob with this schedule, " +
