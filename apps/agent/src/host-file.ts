@@ -13,8 +13,9 @@ const path = v.pipe(v.string(), v.startsWith("/", "must be an absolute path"));
 const seconds = v.pipe(v.number(), v.minValue(0));
 const whole = v.pipe(v.number(), v.safeInteger(), v.minValue(1));
 const id = v.pipe(v.number(), v.safeInteger(), v.minValue(0), v.maxValue(2 ** 31 - 1));
+const quantity = v.union([v.string(), v.number()]);
 const cpu = v.pipe(
-  v.string(),
+  quantity,
   v.check(
     (value) => amount(value, "cpu") !== undefined,
     "must be a CPU quantity, such as 500m or 2",
@@ -22,7 +23,7 @@ const cpu = v.pipe(
   v.transform((value) => amount(value, "cpu") ?? 0),
 );
 const memory = v.pipe(
-  v.string(),
+  quantity,
   v.check(
     (value) => amount(value, "memory") !== undefined,
     "must be a memory quantity, such as 1Gi",
@@ -248,7 +249,7 @@ function isRepository(name: string): boolean {
   return parsed.ok && parsed.value.tag === undefined && parsed.value.digest === undefined;
 }
 
-function amount(value: string, kind: "cpu" | "memory"): number | undefined {
+function amount(value: string | number, kind: "cpu" | "memory"): number | undefined {
   try {
     return kind === "cpu"
       ? parseQuantity(value, "cpu").millicores

@@ -74,6 +74,14 @@ describe("the host's own file", () => {
     });
   });
 
+  it("takes a number as a quantity", () => {
+    const path = file(`${LEAST}capacity: {cpu: 1.5, memory: 1073741824}\n`);
+    expect(readHostConfig(path, {}).capacity).toEqual({
+      cpuMillicores: 1500,
+      memoryBytes: 2 ** 30,
+    });
+  });
+
   it("may be JSON, and the environment goes before it", () => {
     const path = file('{"node": "n1", "server": "http://a", "dataDir": "/x"}');
     const environment = {

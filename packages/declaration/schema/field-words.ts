@@ -3,6 +3,9 @@ export interface FieldWords {
   readonly description: string;
   readonly examples: readonly unknown[];
   readonly default?: unknown;
+  /** The types that the parser takes, if it converts some before it checks the shape. */
+  readonly type?: readonly string[];
+  readonly exclusiveMinimum?: number;
   readonly pattern?: string;
   readonly maxLength?: number;
 }
@@ -102,15 +105,20 @@ export const name = (what: string): FieldWords => ({
   pattern: LABEL,
 });
 
+/** A quantity can also be a number. */
+export const OR_NUMBER = { type: ["string", "number"], exclusiveMinimum: 0 } as const;
+
 export const quantities: Readonly<Record<"cpu" | "memory", FieldWords>> = {
   cpu: {
     description: "The number of cores, or millicores with the suffix m. At most 1000 cores.",
-    examples: ["100m", "0.5", "2"],
+    examples: ["100m", 0.5, 2],
     pattern: QUANTITY,
+    ...OR_NUMBER,
   },
   memory: {
     description: "The number of bytes, with a suffix such as Mi or Gi.",
     examples: ["128Mi", "1Gi"],
     pattern: QUANTITY,
+    ...OR_NUMBER,
   },
 };

@@ -5,6 +5,7 @@ import {
   jitter,
   type MapWords,
   name,
+  OR_NUMBER,
   QUANTITY,
   quantities,
   readOnly,
@@ -233,13 +234,15 @@ export const JOB_WORDS: Readonly<Record<string, MapWords>> = {
   limits: {
     cpu: {
       description: "The cpu limit, or none for all that the host allows.",
-      examples: ["2", "none"],
+      examples: [2, "none"],
       pattern: `^none$|${QUANTITY}`,
+      ...OR_NUMBER,
     },
     memory: {
       description: "The memory limit, or none for all that the host allows.",
       examples: ["1Gi", "none"],
       pattern: `^none$|${QUANTITY}`,
+      ...OR_NUMBER,
     },
   },
   secret: {

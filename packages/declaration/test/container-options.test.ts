@@ -17,7 +17,7 @@ it.each([
   [limits({ memory: "64Mi" }), ["quantity.below-request"]],
   [limits({ cpu: "1" }, { cpu: "2" }), ["quantity.below-request"]],
   [limits({ cpu: "0" }), ["quantity.zero"]],
-  [limits({ cpu: 2 }), ["quantity.type"]],
+  [limits({ cpu: true }), ["quantity.type"]],
   [limits("none"), ["shape.type"]],
   [{ entrypoint: "sh" }, ["shape.type"]],
   [{ waitForBackground: true }, []],

@@ -129,7 +129,8 @@ describe("errors", () => {
 
   it("each code keeps its message and help", async () => {
     const lines = DIAGNOSTICS.map(
-      ({ severity, code, message, help }) => `${severity} ${code}: ${message}\n  help: ${help}\n`,
+      ({ severity, code, message, help, advice }) =>
+        `${severity} ${code}: ${message}\n  help: ${help}\n${advice ? `  advice: ${advice}\n` : ""}`,
     );
     await expect(lines.join("")).toMatchFileSnapshot("error-messages.txt");
   });

@@ -101,7 +101,7 @@ export const MANIFEST_EXAMPLES: Readonly<Record<string, string>> = {
   "quantity.suffix": memory("1GB"),
   "quantity.syntax": cpu("50%"),
   "quantity.too-large": cpu("2k"),
-  "quantity.type": cpu("0.5"),
+  "quantity.type": cpu("true"),
   "quantity.unit": cpu("1Mi"),
   "quantity.whitespace": cpu('" 1"'),
   "quantity.zero": cpu('"0"'),

@@ -262,10 +262,10 @@ describe("Jobs", () => {
     });
   });
 
-  it("quantities are strings, and one field sets request and limit (J1)", () => {
+  it("quantities are strings or numbers, and one field sets request and limit (J1)", () => {
     expect(parseQuantity("100m", "cpu").millicores).toBe(100);
     expect(parseQuantity("1Mi", "memory").bytes).toBe(1_048_576);
-    expect(problems({ ...JOB, resources: { cpu: 1, memory: 1 } })).toEqual([
+    expect(problems({ ...JOB, resources: { cpu: true, memory: [] } })).toEqual([
       "quantity.type /resources/cpu",
       "quantity.type /resources/memory",
     ]);

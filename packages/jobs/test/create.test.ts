@@ -67,6 +67,10 @@ describe("a new Job", () => {
     [undefined, { cpu: "100m", memory: "128Mi", limits: { cpu: "none", memory: "none" } }],
     [{ cpu: undefined }, { cpu: "100m", memory: "128Mi", limits: { cpu: "none", memory: "none" } }],
     [{ cpu: "500m" }, { cpu: "500m", memory: "128Mi", limits: { memory: "none" } }],
+    [
+      { cpu: 0.5, memory: 1e9, limits: { cpu: 2 } },
+      { cpu: "0.5", memory: "1000000000", limits: { cpu: "2" } },
+    ],
     [{ memory: "1Gi" }, { cpu: "100m", memory: "1Gi", limits: { cpu: "none" } }],
     [
       { limits: { cpu: "2" } },
@@ -181,7 +185,7 @@ describe("a spec that is wrong", () => {
       activeDeadlineSeconds: 0,
       ttlSecondsAfterFinished: 1.5,
       failurePolicy: { rules: [{ action: "Retry", onReasons: ["tired"] }], maxIgnored: "3" },
-      resources: { cpu: 1 },
+      resources: { cpu: true },
     };
     expect(problemsOf(spec, { nameInUse: true })).toEqual([
       "name.invalid /name",

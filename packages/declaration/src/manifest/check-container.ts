@@ -17,41 +17,40 @@ export function checkSchedule(
   text: string,
   admitted: ParseResult<unknown> = admitForContainer(text),
 ): void {
-  const help = /^\s*@reboot\b/i.test(text) ? { help: AT_START } : {};
   for (const diagnostic of admitted.ok ? admitted.warnings : admitted.diagnostics) {
     const problem = problemOf(forManifest(diagnostic));
-    findings.add(path, { ...problem, ...innerOf(text, diagnostic), ...help });
+    findings.add(path, { ...problem, ...innerOf(text, diagnostic) });
   }
 }
 
 /**
- * Replaces help that names an option of `@mesh/cron` (`seed`, `timeZone`), because the author of a
- * manifest cannot set those options.
+ * Corrects advice that names an option of `@mesh/cron` (`seed`, `timeZone`), because the author of
+ * a manifest cannot set those options. For `@reboot`, the help names what a manifest has instead.
  */
 function forManifest(diagnostic: Diagnostic): Diagnostic {
-  const { help } = diagnostic;
-  if (help?.includes("a seed")) return { ...diagnostic, help: "choose a number" };
-  if (!help?.includes("timeZone")) return diagnostic;
-  return { ...diagnostic, help: "remove it and set timezone instead" };
+  const { advice, ...rest } = diagnostic;
+  if (rest.message.startsWith("@reboot means")) return { ...rest, help: AT_START };
+  if (advice?.includes("timeZone")) return { ...rest, advice: "set timezone instead" };
+  return advice?.includes("a seed") ? rest : diagnostic;
 }
 
-/**
- * Like `admitCron`, for the schedule of a module's container. Rewrites help that suggests a field
- * that only a CronJob has, such as `timezone`.
- */
+/** Like `admitCron`, for the schedule of a module's container. */
 function admitForContainer(text: string): ParseResult<unknown> {
   const result = admitCron(text);
   if (result.ok) return { ...result, warnings: result.warnings.map(forContainer) };
   return { ok: false, diagnostics: result.diagnostics.map(forContainer) };
 }
 
-const CRONJOB_FIELD = /\b(timezone|everySeconds|monthlyPosition|dialect)\b/;
-
+/**
+ * Replaces the advice, which is about fields that only a CronJob has, such as `dialect`. An error
+ * whose help gives the text to write needs none.
+ */
 function forContainer(diagnostic: Diagnostic): Diagnostic {
-  const help = diagnostic.help?.replace(/, or everySeconds$/, "");
-  if (help === undefined) return diagnostic;
+  const { advice, ...rest } = forManifest(diagnostic);
+  const isSolved = rest.severity === "error" && /^write [\d*]/.test(rest.help ?? "");
+  if (advice === undefined || isSolved) return rest;
   const instead = "use a CronJob for this: a module's schedule has five plain fields, in UTC";
-  return { ...diagnostic, help: CRONJOB_FIELD.test(help) ? instead : help };
+  return { ...rest, advice: instead };
 }
 
 /** The help for the schedule `@reboot`, which is not supported. */
@@ -99,7 +98,7 @@ export function checkResources(
     const { value, problem } = readQuantity(text, kind);
     findings.add([...path, kind], problem);
     if (kind === "memory" && value !== undefined && resources?.limits?.memory === undefined) {
-      findings.add([...path, kind], memoryWarning(value.units));
+      findings.add([...path, kind], memoryWarning(value.units, text));
     }
   }
 }

@@ -1,6 +1,6 @@
 import { checkSchedule } from "@mesh/concurrency";
 import type { ZoneSource } from "@mesh/cron";
-import type { Diagnostic, Instant } from "@mesh/input";
+import type { Diagnostic, When } from "@mesh/input";
 import type { Manifest } from "../model/manifest.ts";
 
 const DATED = ["timing.never", "schedule.clock-change", "schedule.dialect-clock-change"];
@@ -11,7 +11,7 @@ const DATED = ["timing.never", "schedule.clock-change", "schedule.dialect-clock-
  */
 export function checkManifestDates(
   manifest: Manifest,
-  options: { readonly now: Instant; readonly zones?: ZoneSource | undefined },
+  options: { readonly now: When; readonly zones?: ZoneSource | undefined },
 ): readonly Diagnostic[] {
   if (manifest.kind !== "CronJob") return [];
   const { kind: _, jobTemplate: __, ...schedule } = manifest;

@@ -1,6 +1,6 @@
 import { checkSettings, ineffectiveSettings } from "@mesh/concurrency/internal";
 import { admitSchedule, admitTimeZone } from "@mesh/cron";
-import { isPathWithin, type Path, quote } from "@mesh/input";
+import { type Diagnostic, isPathWithin, type Path, quote } from "@mesh/input";
 import { checkUnusedDelays, DEFAULT_REQUESTS } from "@mesh/jobs/internal";
 import { collectFindings, type Finding, type Findings, type Problem } from "../model/finding.ts";
 import type { CronJobManifest, JobManifest, JobTemplate } from "../model/manifest.ts";
@@ -38,21 +38,28 @@ export function checkJob(manifest: JobManifest): readonly Finding[] {
 export function checkCronJob(manifest: CronJobManifest): readonly Finding[] {
   const findings = collectFindings();
   findings.add(["name"], checkLabel(manifest.name, "a schedule's name", MAX_SCHEDULE_NAME));
-  const before = findings.all.length;
-  const { schedule, dialect } = manifest;
+  const { schedule, dialect, timezone } = manifest;
   const admitted = schedule ? admitSchedule(schedule, { dialect }) : undefined;
   if (admitted) checkSchedule(findings, ["schedule"], schedule, admitted);
-  if (manifest.timezone !== undefined) {
-    findings.add(["timezone"], checkTimeZone(manifest.timezone));
-  }
-  if (findings.all.slice(before).every(({ severity }) => severity === "warning")) {
-    for (const found of [...checkSettings(manifest), ...ineffectiveSettings(manifest)]) {
-      const [, field = "", index] = (found.pointer ?? "").split("/");
-      findings.add(index === undefined ? [field] : [field, Number(index)], problemOf(found));
-    }
+  const hasBadZone = timezone !== undefined && findings.add(["timezone"], checkTimeZone(timezone));
+  const settings =
+    hasBadZone || admitted?.ok === false
+      ? checkOtherSettings(manifest, hasBadZone)
+      : [...checkSettings(manifest), ...ineffectiveSettings(manifest)];
+  for (const found of settings) {
+    const [, field = "", index] = (found.pointer ?? "").split("/");
+    findings.add(index === undefined ? [field] : [field, Number(index)], problemOf(found));
   }
   checkTemplate(findings, ["jobTemplate"], manifest.jobTemplate);
   return findings.all;
+}
+
+/** The errors in a CronJob's settings that do not depend on its invalid expression or zone. */
+function checkOtherSettings(manifest: CronJobManifest, hasBadZone: boolean): readonly Diagnostic[] {
+  const schedule = manifest.schedule && "0 0 * * *";
+  const timezone = hasBadZone ? undefined : manifest.timezone;
+  const problems = checkSettings({ ...manifest, schedule, timezone, dialect: undefined });
+  return problems.filter(({ code }) => code !== "timing.never");
 }
 
 function checkTimeZone(timeZone: string): Problem | undefined {
@@ -164,7 +171,7 @@ function checkLimits(findings: Findings, path: Path, resources: JobTemplate["res
         help: `${problem.help}; for no limit, write none`,
       });
     }
-    if (kind === "memory" && limit) findings.add([...path, kind], memoryWarning(limit.units));
+    if (kind === "memory" && limit) findings.add([...path, kind], memoryWarning(limit.units, text));
     const requested = resources?.[kind] ?? DEFAULT_REQUESTS[kind];
     const request = readQuantity(requested, kind).value;
     if (limit === undefined || request === undefined || limit.units >= request.units) continue;

@@ -10,9 +10,12 @@ import {
   jobSchema,
   moduleSchema,
 } from "../shape/manifest-schema.ts";
+import { repair } from "../shape/repair.ts";
+import { type DigitsAt, withTimesAsText, writeQuantitiesAsText } from "./as-text.ts";
 import { checkCronJob, checkJob } from "./check-job.ts";
 import { checkModule } from "./check-module.ts";
 import { checkForeign } from "./foreign.ts";
+import { independentErrors } from "./independent.ts";
 
 type Kind = Manifest["kind"];
 
@@ -32,8 +35,8 @@ export interface Checked {
 
 /**
  * A validated copy of a manifest, with its `kind`. `value` is plain data, such as parsed JSON.
- * Throws a `DeclarationError` with all problems. Semantic checks skip malformed fields, and are
- * omitted if a required field is missing or malformed.
+ * A `cpu` or `memory` that is a number, and a `startAt` or `endAt` that is a `Date` or a Temporal
+ * value, become strings. Throws a `DeclarationError` with all problems.
  */
 export function parseManifest(value: unknown): Manifest {
   return unwrap(safeParseManifest(value));
@@ -42,7 +45,7 @@ export function parseManifest(value: unknown): Manifest {
 /** Like `parseManifest`, but returns problems instead of throwing them, and also warnings. */
 export function safeParseManifest(value: unknown): ParseResult<Manifest> {
   // Check a copy, because the caller's value could change or have getters.
-  const plain = copyPlain(value);
+  const plain = copyPlain(withTimesAsText(value));
   if (plain.problem !== undefined) return { ok: false, diagnostics: [toDiagnostic(plain.problem)] };
   const { manifest, findings } = checkPlain(plain.value, plain);
   const diagnostics = findings.map(toDiagnostic);
@@ -52,18 +55,23 @@ export function safeParseManifest(value: unknown): ParseResult<Manifest> {
 
 /**
  * Checks the kind, shape and semantics of a manifest. Unlike `safeParseManifest` it makes no copy,
- * so `value` must be plain data that no other code can change.
+ * so `value` must be plain data that no other code uses.
  */
 export function checkPlain(
   value: unknown,
-  { isLarge }: { readonly isLarge: boolean } = { isLarge: false },
+  { isLarge = false, digitsAt }: { readonly isLarge?: boolean; readonly digitsAt?: DigitsAt },
 ): Checked {
-  const plain = withoutSchema(value);
-  const { kind, problem } = kindOfManifest(plain);
+  const given = withoutSchema(value);
+  const { kind, problem } = kindOfManifest(given);
   if (kind === undefined) return { findings: [problem] };
-  const shape = checkShape(schemaOf(kind, plain), plain, { isLarge });
+  writeQuantitiesAsText(given, digitsAt);
+  const plain = problem ? { ...(given as object), kind } : given;
+  const shape = [
+    ...(problem ? [problem] : []),
+    ...checkShape(schemaOf(kind, plain), plain, { isLarge }),
+  ];
   if (shape.length > 0) {
-    const more = isLarge ? [] : checkRest(kind, plain, shape);
+    const more = isLarge ? [] : checkRest(kind, plain);
     return { findings: capped([...shape, ...more]) };
   }
   const written = { kind, ...(plain as object) } as Manifest;
@@ -82,7 +90,8 @@ function withoutSchema(value: unknown): unknown {
   return manifest;
 }
 
-type FoundKind = { kind: Kind; problem?: never } | { kind?: never; problem: Finding };
+/** A misspelled `kind` gives both: the kind that was meant, and the problem. */
+type FoundKind = { kind: Kind; problem?: Finding } | { kind?: never; problem: Finding };
 
 /** The `kind` of a manifest. If it is absent, the other keys at the top decide. */
 function kindOfManifest(value: unknown): FoundKind {
@@ -103,16 +112,16 @@ function kindOfManifest(value: unknown): FoundKind {
   const written = has("kind") ? (value as { kind?: unknown }).kind : undefined;
   if (written !== undefined) {
     const kind = KINDS.find((known) => known === written);
-    return kind === undefined ? { problem: unknownKind(written) } : { kind };
+    return kind === undefined ? unknownKind(written) : { kind };
   }
   if (has("jobTemplate") || has("schedule")) return { kind: "CronJob" };
   const lists = Array.isArray((value as { resources?: unknown }).resources);
   return { kind: has("module") || has("version") || lists ? "Module" : "Job" };
 }
 
-function unknownKind(written: unknown): Finding {
+function unknownKind(written: unknown): FoundKind {
   const nearest = typeof written === "string" ? nearestName(written, KINDS) : undefined;
-  return {
+  const problem: Finding = {
     code: "shape.enum",
     path: ["kind"],
     message: `kind cannot be ${quote(written)}`,
@@ -120,6 +129,7 @@ function unknownKind(written: unknown): Finding {
     allowed: KINDS,
     help: nearest === undefined ? `use one of: ${KINDS.join(", ")}` : `write ${nearest}`,
   };
+  return nearest === undefined ? { problem } : { kind: nearest as Kind, problem };
 }
 
 function schemaOf(kind: Kind, plain: unknown): GenericSchema {
@@ -137,24 +147,8 @@ function checkSemantics(manifest: Manifest): readonly Finding[] {
   }
 }
 
-/**
- * The semantic errors in what remains after the malformed values are removed, so that a user gets
- * all errors at once. Empty if a required field is then missing.
- */
-function checkRest(kind: Kind, plain: unknown, shape: readonly Finding[]): readonly Finding[] {
-  const rest = JSON.parse(JSON.stringify(plain));
-  const wrong = shape.flatMap(({ path, related = [] }) => [
-    path,
-    ...related.map((one) => one.path),
-  ]);
-  for (const path of wrong) {
-    const parent = path.slice(0, -1).reduce((value, key) => value?.[key], rest);
-    if (Array.isArray(parent)) return [];
-    delete parent?.[path.at(-1) ?? ""];
-  }
-  if (checkShape(schemaOf(kind, rest), rest, { isLarge: false }).length > 0) return [];
-  return checkSemantics({ kind, ...rest }).filter(({ severity, path }) => {
-    const around = wrong.some((other) => path.every((key, index) => key === other[index]));
-    return severity !== "warning" && !around;
-  });
+/** The semantic errors of a malformed manifest, so that a user gets all errors at once. */
+function checkRest(kind: Kind, plain: unknown): readonly Finding[] {
+  const { value, changed } = repair(schemaOf(kind, plain), plain);
+  return independentErrors(checkSemantics({ ...(value as object), kind } as Manifest), changed);
 }

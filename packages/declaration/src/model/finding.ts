@@ -20,6 +20,7 @@ export interface Finding {
   readonly found?: string;
   readonly allowed?: readonly string[];
   readonly help?: string;
+  readonly advice?: string;
   readonly related?: readonly { message: string; path: Path; anchor?: Anchor }[];
   readonly inner?: Inner;
 }
@@ -47,7 +48,7 @@ export function collectFindings(): Findings {
 
 /** The finding as a diagnostic, without its position in the source text. */
 export function toDiagnostic(finding: Finding): Diagnostic {
-  const { code, severity = "error", message, found, allowed, help, related = [] } = finding;
+  const { code, severity = "error", message, found, allowed, help, advice, related = [] } = finding;
   return {
     code,
     severity,
@@ -56,6 +57,7 @@ export function toDiagnostic(finding: Finding): Diagnostic {
     ...(found === undefined ? {} : { found }),
     ...(allowed === undefined ? {} : { allowed }),
     ...(help === undefined ? {} : { help }),
+    ...(advice === undefined ? {} : { advice }),
     ...(related.length === 0
       ? {}
       : {

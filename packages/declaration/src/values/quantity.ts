@@ -1,12 +1,6 @@
 import { argumentRangeError, type ParseResult, quote } from "@mesh/input";
 import { unwrap } from "../model/errors.ts";
-import {
-  describe,
-  type Problem,
-  quotedHelp,
-  type Reading,
-  toDiagnostic,
-} from "../model/finding.ts";
+import { describe, type Problem, type Reading, toDiagnostic } from "../model/finding.ts";
 
 /** An amount of CPU. `canonical` is its text in the canonical form of Kubernetes. */
 export interface CpuQuantity {
@@ -44,13 +38,16 @@ const EXAMPLE = {
 } as const;
 
 /**
- * The exact amount of a quantity string, written as in Kubernetes: `500m`, `2`, `128Mi`. `cpu` is
+ * The exact amount of a quantity, written as in Kubernetes: `"500m"`, `2`, `"128Mi"`. `cpu` is
  * above 0 and at most 1000 cores, in whole millicores. `memory` is above 0 and at most 2^53 - 1, in
  * whole bytes. Throws a `DeclarationError` with one of the `quantity.*` codes.
  */
-export function parseQuantity(text: string, kind: "cpu"): CpuQuantity;
-export function parseQuantity(text: string, kind: "memory"): MemoryQuantity;
-export function parseQuantity(text: string, kind: QuantityKind): CpuQuantity | MemoryQuantity {
+export function parseQuantity(text: string | number, kind: "cpu"): CpuQuantity;
+export function parseQuantity(text: string | number, kind: "memory"): MemoryQuantity;
+export function parseQuantity(
+  text: string | number,
+  kind: QuantityKind,
+): CpuQuantity | MemoryQuantity {
   return unwrap(safeParse(text, kind));
 }
 
@@ -58,16 +55,22 @@ export function parseQuantity(text: string, kind: QuantityKind): CpuQuantity | M
  * Like `parseQuantity`, but returns the problem and does not throw it. Less than 6Mi of memory is a
  * warning.
  */
-export function safeParseQuantity(text: string, kind: "cpu"): ParseResult<CpuQuantity>;
-export function safeParseQuantity(text: string, kind: "memory"): ParseResult<MemoryQuantity>;
+export function safeParseQuantity(text: string | number, kind: "cpu"): ParseResult<CpuQuantity>;
 export function safeParseQuantity(
-  text: string,
+  text: string | number,
+  kind: "memory",
+): ParseResult<MemoryQuantity>;
+export function safeParseQuantity(
+  text: string | number,
   kind: QuantityKind,
 ): ParseResult<CpuQuantity | MemoryQuantity> {
   return safeParse(text, kind);
 }
 
-function safeParse(text: string, kind: QuantityKind): ParseResult<CpuQuantity | MemoryQuantity> {
+function safeParse(
+  text: string | number,
+  kind: QuantityKind,
+): ParseResult<CpuQuantity | MemoryQuantity> {
   if (kind !== "cpu" && kind !== "memory") {
     throw argumentRangeError(`kind must be cpu or memory, found ${quote(kind)}`);
   }
@@ -77,7 +80,7 @@ function safeParse(text: string, kind: QuantityKind): ParseResult<CpuQuantity | 
   }
   const { units, exact } = value;
   const canonical = canonicalText(exact);
-  const warning = kind === "memory" ? memoryWarning(units) : undefined;
+  const warning = kind === "memory" ? memoryWarning(units, `${text}`) : undefined;
   return {
     ok: true,
     value: kind === "cpu" ? { millicores: units, canonical } : { bytes: units, canonical },
@@ -86,14 +89,14 @@ function safeParse(text: string, kind: QuantityKind): ParseResult<CpuQuantity | 
 }
 
 /** The warning for less memory than container engines accept, else `undefined`. */
-export function memoryWarning(bytes: number): Problem | undefined {
+export function memoryWarning(bytes: number, text: string): Problem | undefined {
   if (bytes >= SMALLEST_CONTAINER_BYTES) return undefined;
   return {
     code: "quantity.memory-below-6Mi",
     severity: "warning",
     message: "a container with less than 6Mi of memory is rejected by most engines",
     found: `${bytes} bytes`,
-    help: "use 6Mi or more",
+    help: /^\d+$/.test(text) ? `write ${text}Mi: without a suffix, it is bytes` : "use 6Mi or more",
   };
 }
 
@@ -112,7 +115,8 @@ export function formatAmount(units: number, kind: QuantityKind): string {
   return `${value}${power === 0 ? "" : BINARY[power - 1]}`;
 }
 
-export function readQuantity(text: unknown, kind: QuantityKind): Reading<Amount> {
+export function readQuantity(given: unknown, kind: QuantityKind): Reading<Amount> {
+  const text = typeof given === "number" ? `${given}` : given;
   if (typeof text !== "string") return { problem: quantityTypeProblem(text, kind) };
   const { value: exact, problem } = readExact(text, kind);
   if (problem !== undefined) return { problem };
@@ -146,23 +150,15 @@ function refuse(text: string, code: string, message: string, help: string): { pr
   return { problem: { code, message, found: quote(text), help } };
 }
 
-/** The problem for a quantity that is not a string, such as a number without quotes in YAML. */
+/** The problem for a quantity of the wrong type. Only a host's declaration refuses a number. */
 export function quantityTypeProblem(value: unknown, kind: QuantityKind): Problem {
+  const isNumber = typeof value === "number";
   return {
     code: "quantity.type",
-    message: `${kind} must be a string, because YAML numbers lose digits and units`,
+    message: `${kind} must be a string${isNumber ? "" : " or a number"}`,
     found: describe(value),
-    help: (kind === "cpu" ? quotedHelp(value) : memoryHelp(value)) ?? EXAMPLE[kind],
+    help: isNumber ? `quote it: "${value}"` : EXAMPLE[kind],
   };
-}
-
-/**
- * The help for memory that was written as a number. A number too small to be a container's memory
- * in bytes probably means mebibytes, so the help suggests `Mi`.
- */
-function memoryHelp(value: unknown): string | undefined {
-  if (typeof value !== "number" || !Number.isSafeInteger(value) || value <= 0) return undefined;
-  return value < SMALLEST_CONTAINER_BYTES ? `write ${value}Mi` : quotedHelp(value);
 }
 
 /**

@@ -93,6 +93,12 @@ function startOf(source: Source, node: Node): Range {
   return rangeOf(source, start, Math.max(start, end));
 }
 
+/** The text of the scalar at a path, before it was read as a number. */
+export function sourceAt(root: Node, path: Path): string | undefined {
+  const node = nodeAt(root, path);
+  return isScalar(node) ? node.source : undefined;
+}
+
 /** The node at a path, `null` if there is none. */
 function nodeAt(root: Node, path: Path): Node | null {
   let node: Node | null = root;

@@ -1,5 +1,5 @@
 import type { ZoneSource } from "@mesh/cron";
-import { type Diagnostic, type Instant, type Position, quote } from "@mesh/input";
+import { type Diagnostic, type Position, quote, type When } from "@mesh/input";
 import { problemOf } from "../manifest/check-container.ts";
 import { checkManifestDates } from "../manifest/check-dates.ts";
 import { checkPlain } from "../manifest/parse.ts";
@@ -7,7 +7,7 @@ import type { Manifest } from "../model/manifest.ts";
 import { findCause } from "./causes.ts";
 import { readYaml } from "./document.ts";
 import type { YamlDocument, YamlText } from "./finding.ts";
-import { fromYaml, type LocatedDiagnostic, type Source, withRange } from "./location.ts";
+import { fromYaml, type LocatedDiagnostic, type Source, sourceAt, withRange } from "./location.ts";
 
 /** Options for reading YAML input. */
 export interface YamlOptions {
@@ -17,7 +17,7 @@ export interface YamlOptions {
    * The current time. If set, adds a warning for a CronJob that has no future occurrence, or whose
    * `dst: Literal` or dialect matters at a coming clock change.
    */
-  readonly now?: Instant | undefined;
+  readonly now?: When | undefined;
   /** The time zone data for the checks that `now` enables. Defaults to the JavaScript engine's. */
   readonly zones?: ZoneSource | undefined;
 }
@@ -62,7 +62,9 @@ function parseDocuments(text: string, yaml: YamlText, options: YamlOptions): Par
   const places: Position[] = [];
   const names = new Map<string, Diagnostic>();
   for (const document of yaml.documents) {
-    const { manifest, findings } = checkPlain(document.value);
+    const { manifest, findings } = checkPlain(document.value, {
+      digitsAt: (path) => sourceAt(document.root, path),
+    });
     diagnostics.push(...findings.map((finding) => withRange(source, document.root, finding)));
     // Stop at a Kubernetes or compose file: each of its documents would get the same error.
     if (findings[0]?.code === "manifest.foreign") break;

@@ -21,6 +21,7 @@ import {
   backoffLimitOf,
   type JobPolicy,
   MAX_SECONDS,
+  RESOURCE_KINDS,
   type Resources,
   withDefaultRequests,
 } from "../model/spec.ts";
@@ -50,7 +51,7 @@ const customFields = /* @__PURE__ */ new Set<string>();
  * image. Throws a `JobSpecError` that lists every problem.
  */
 export function fillSpec(spec: unknown, { nameInUse }: { nameInUse: boolean }): object {
-  const { copy, problems } = readPlain(spec, specShape, withoutNullSettings);
+  const { copy, problems } = readPlain(spec, specShape, prepareSpec);
   if (isPlainMap(copy)) findMisspelled(copy, problems);
   const unused = isPlainMap(copy) ? checkUnusedDelays(copy) : undefined;
   if (unused !== undefined) problems.push(unused);
@@ -166,6 +167,21 @@ export function findMisspelled(spec: object, problems: Diagnostic[]): void {
       continue;
     }
     problems.push(unknownName(name, "", policyNames, suggestion));
+  }
+}
+
+/** A new spec's copy as it is stored: without `null` settings, and with strings as quantities. */
+function prepareSpec(copy: unknown): unknown {
+  const spec = withoutNullSettings(copy);
+  if (hasImage(spec)) [spec.resources, spec.resources?.limits].forEach(writeAmountsAsText);
+  return spec;
+}
+
+/** Replaces a `cpu` or `memory` that is a number with its digits, because a Job keeps strings. */
+function writeAmountsAsText(amounts: unknown): void {
+  if (!isPlainMap(amounts)) return;
+  for (const kind of RESOURCE_KINDS) {
+    if (typeof amounts[kind] === "number") Object.assign(amounts, { [kind]: `${amounts[kind]}` });
   }
 }
 

@@ -2,6 +2,7 @@ import type { ScheduleSpec, ScheduleState, SimulatedStep } from "@mesh/concurren
 import { createSchedule, explainReason, isScheduleSpecError, simulate } from "@mesh/concurrency";
 import { describeTiming, timetable, type ZoneSource } from "@mesh/cron";
 import { type Manifest, scheduleFromContainer, scheduleFromManifest } from "@mesh/declaration";
+import { parseInstant as parseBound } from "@mesh/input";
 import type { Command } from "commander";
 import { badInput } from "../../errors/command-error.ts";
 import { parseCount, parseInstant, parseSeconds } from "../../input/instants.ts";
@@ -125,8 +126,8 @@ function nothingDue(
   hasEnded: boolean,
 ): string {
   if (suspended === true) return "  no occurrences: the schedule is suspended";
-  if (endAt !== undefined && Date.parse(endAt) <= through)
-    return `  no occurrences: the schedule ends at ${endAt}`;
+  const end = parseBound(endAt ?? "");
+  if (end.ok && end.value <= through) return `  no occurrences: the schedule ends at ${endAt}`;
   if (hasEnded) return "  no occurrences: the schedule has ended";
   return `  no occurrences through ${utcText(through)}; extend --through, up to 366d`;
 }
