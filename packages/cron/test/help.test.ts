@@ -41,8 +41,15 @@ const ITEMS = [
 const WHOLE = [
   ..."@daily @WEEKLY @reboot @never rate(5) at(2027) cron(5)".split(" "),
   ...["5m", "7m", "90m", "2h", "24h"].map((time) => `@every ${time}`),
-  ...["0 0 9 ? * 2", "30 0 9 * * *", "0 9 * * * 2026", "TZ=UTC 0 9 * * *", "0 9 31 * *"],
-  ...["0 9 1 * 1", "0 9, 17 * * *", "0 9 * * * /bin/report", "0 9 * *"],
+  "0 0 9 ? * 2",
+  "30 0 9 * * *",
+  "0 9 * * * 2026",
+  "TZ=UTC 0 9 * * *",
+  "0 9 31 * *",
+  "0 9 1 * 1",
+  "0 9, 17 * * *",
+  "0 9 * * * /bin/report",
+  "0 9 * *",
 ];
 
 /** Valid texts of a dialect, in each of which one field is replaced by one of the items. */

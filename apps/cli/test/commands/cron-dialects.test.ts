@@ -10,6 +10,11 @@ async function next(dialect: string, ...rest: string[]): Promise<string> {
   return JSON.parse(ran.out)[0].local;
 }
 
+it("mesh cron says what to write for the weekday 7, and which dialects accept it", async () => {
+  const { err } = await mesh(["cron", "next", "0 3 * * 7"]);
+  expect(err).toMatch(/= help: write 0\n.*= advice: .*in cron-parser and vixie/);
+});
+
 describe("mesh cron with a dialect", () => {
   it.each([
     ["quartz", "0 0 9 ? * 2", "2027-01-11T09:00:00"],

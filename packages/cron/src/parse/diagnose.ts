@@ -99,7 +99,8 @@ export function formatProblem({ diagnostic, why }: Problem, text: string): strin
   const shown = text.slice(from, from + MAX_SHOWN).replace(/[\t\r\n]/g, " ");
   const carets = "^".repeat(Math.max(1, Math.min(end, from + MAX_SHOWN) - start));
   const mark = `${" ".repeat(start - from)}${carets} ${why}`;
-  return `${message}\n  ${shown.trimEnd()}\n  ${mark}\nhelp: ${help}${advice ? `\nadvice: ${advice}` : ""}`;
+  const fix = `help: ${help}${advice ? `\nadvice: ${advice}` : ""}`;
+  return `${message}\n  ${shown.trimEnd()}\n  ${mark}\n${fix}`;
 }
 
 function characterProblem(whole: Part, report: Report): Problem | undefined {

@@ -27,7 +27,7 @@ const HOLDERS = ["jobTemplate", "resources", "limits"];
 
 /**
  * The manifest with ISO text in UTC for a `startAt` or `endAt` that is a `Date` or a Temporal
- * value. It runs no getter of the manifest, and leaves what it cannot read for `copyPlain` to refuse.
+ * value. It runs no getter of the manifest, and leaves what it cannot read to `copyPlain`.
  */
 export function withTimesAsText(manifest: unknown): unknown {
   try {

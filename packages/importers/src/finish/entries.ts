@@ -68,8 +68,9 @@ function checkManifests(manifests: readonly Manifest[], draft: Draft): void {
   for (const manifest of manifests) {
     const parsed = safeParseManifest(manifest);
     if (parsed.ok) continue;
-    for (const { severity, code, message, pointer, help } of parsed.diagnostics) {
-      if (severity === "error") draft.leaveOut({ code, message: `${pointer}: ${message}`, help });
+    for (const { severity, code, message, pointer, help, advice } of parsed.diagnostics) {
+      if (severity !== "error") continue;
+      draft.leaveOut({ code, message: `${pointer}: ${message}`, help, ...(advice && { advice }) });
     }
     return;
   }

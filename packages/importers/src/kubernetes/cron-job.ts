@@ -14,11 +14,12 @@ export function readCronJob(spec: FieldReader, subject: Subject, bundle: Bundle)
   const [first, second] = convertTimings(text, { dialect: "kubernetes" });
   const line = second === undefined ? first : undefined;
   const notes = line?.notes ?? [
-    { severity: "error", message: "there is no schedule", help: undefined },
+    { severity: "error", message: "there is no schedule", help: undefined, advice: undefined },
   ];
-  for (const { severity, message, help = "write five fields" } of notes) {
+  for (const { severity, message, help = "write five fields", advice } of notes) {
+    const obstacle = { code: "kubernetes.schedule", message, help, ...(advice && { advice }) };
     if (severity !== "error") draft.notes.push(message);
-    else leaveOutAt(draft, ["spec", "schedule"], { code: "kubernetes.schedule", message, help });
+    else leaveOutAt(draft, ["spec", "schedule"], obstacle);
   }
   const named = spec.text("timeZone") ?? line?.timeZone ?? subject.timeZone;
   if (named === undefined)

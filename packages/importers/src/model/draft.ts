@@ -36,7 +36,7 @@ export interface Work {
   readonly alternative?: Pick<Obstacle, "help" | "options">;
 }
 
-export interface Obstacle extends Pick<Fault, "message" | "options" | "accept"> {
+export interface Obstacle extends Pick<Fault, "message" | "options" | "accept" | "advice"> {
   /** An instruction, which the options complete. */
   readonly help?: string | undefined;
   readonly code?: string;
