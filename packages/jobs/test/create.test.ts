@@ -67,10 +67,6 @@ describe("a new Job", () => {
     [undefined, { cpu: "100m", memory: "128Mi", limits: { cpu: "none", memory: "none" } }],
     [{ cpu: undefined }, { cpu: "100m", memory: "128Mi", limits: { cpu: "none", memory: "none" } }],
     [{ cpu: "500m" }, { cpu: "500m", memory: "128Mi", limits: { memory: "none" } }],
-    [
-      { cpu: 0.5, memory: 1e9, limits: { cpu: 2 } },
-      { cpu: "0.5", memory: "1000000000", limits: { cpu: "2" } },
-    ],
     [{ memory: "1Gi" }, { cpu: "100m", memory: "1Gi", limits: { cpu: "none" } }],
     [
       { limits: { cpu: "2" } },
@@ -404,5 +400,15 @@ describe("a programming mistake", () => {
     const create = () => createJob({ name: "a" }, { ...context, ...wrong });
     expect(create).toThrow(kind);
     expect(create).toThrow(name);
+  });
+});
+
+it("cpu and memory that are numbers are kept as strings", () => {
+  const resources = { cpu: 0.5, memory: 1e9, limits: { cpu: 2 } };
+  const { state } = createJob({ name: "a", image: "app", resources }, { jobId: "j", now: 0 });
+  expect(state.job.spec.resources).toEqual({
+    cpu: "0.5",
+    memory: "1000000000",
+    limits: { cpu: "2" },
   });
 });
