@@ -14,7 +14,7 @@ export function withoutNulls<T>(value: T, depth = 1, fields?: readonly string[])
   if (depth === 0 || !(isList || isPlainMap(value))) return value;
   const given = value as Record<string, unknown>;
   let result = given;
-  for (const key in given) {
+  for (const key of Object.keys(given)) {
     const child = given[key];
     if (typeof child !== "object" || fields?.includes(key) === false) continue;
     const kept = withoutNulls(child, depth - 1);
