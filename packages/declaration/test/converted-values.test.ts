@@ -18,6 +18,13 @@ function codesOf(value: unknown): readonly string[] {
 }
 
 describe("a quantity that is a number", () => {
+  it("is refused as memory if it is too little for a container", () => {
+    expect(safeParseManifest(job({ memory: 512 }))).toMatchObject({
+      diagnostics: [{ code: "quantity.type", help: expect.stringContaining("write 512Mi") }],
+    });
+    expect(() => parseQuantity(512, "memory")).toThrow("needs a suffix");
+  });
+
   it.each([
     ["a Job", job],
     ["a Job's limits", (limits: object) => job({ limits })],

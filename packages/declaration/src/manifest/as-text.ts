@@ -1,4 +1,5 @@
 import { isPlainMap, type Path, toEpochMs } from "@mesh/input";
+import { isAmountNumber } from "../values/quantity.ts";
 
 // A parsed manifest has strings where its author may also write a number or a time.
 
@@ -14,9 +15,9 @@ export function writeQuantitiesAsText(manifest: unknown, digitsAt?: DigitsAt): v
       visit(holder[key], [...path, key]);
     }
     if (path.at(-1) !== "resources" && path.at(-1) !== "limits") return;
-    for (const kind of ["cpu", "memory"]) {
+    for (const kind of ["cpu", "memory"] as const) {
       const amount = holder[kind];
-      if (typeof amount === "number") holder[kind] = digitsAt?.([...path, kind]) ?? `${amount}`;
+      if (isAmountNumber(amount, kind)) holder[kind] = digitsAt?.([...path, kind]) ?? `${amount}`;
     }
   };
   visit(manifest, []);

@@ -115,8 +115,13 @@ export function formatAmount(units: number, kind: QuantityKind): string {
   return `${value}${power === 0 ? "" : BINARY[power - 1]}`;
 }
 
+/** Whether a number is a quantity. No container has `memory: 512`, so its author means `512Mi`. */
+export const isAmountNumber = (value: unknown, kind: QuantityKind): boolean =>
+  typeof value === "number" &&
+  !(kind === "memory" && value > 0 && value < SMALLEST_CONTAINER_BYTES);
+
 export function readQuantity(given: unknown, kind: QuantityKind): Reading<Amount> {
-  const text = typeof given === "number" ? `${given}` : given;
+  const text = isAmountNumber(given, kind) ? `${given}` : given;
   if (typeof text !== "string") return { problem: quantityTypeProblem(text, kind) };
   const { value: exact, problem } = readExact(text, kind);
   if (problem !== undefined) return { problem };
@@ -153,10 +158,14 @@ function refuse(text: string, code: string, message: string, help: string): { pr
 /** The problem for a quantity of the wrong type. Only a host's declaration refuses a number. */
 export function quantityTypeProblem(value: unknown, kind: QuantityKind): Problem {
   const isNumber = typeof value === "number";
+  const base = { code: "quantity.type", found: describe(value) } as const;
+  if (isNumber && !isAmountNumber(value, kind)) {
+    const help = `write ${value}Mi or ${value}Gi: without a suffix, it is bytes`;
+    return { ...base, message: "memory needs a suffix", help };
+  }
   return {
-    code: "quantity.type",
+    ...base,
     message: `${kind} must be a string${isNumber ? "" : " or a number"}`,
-    found: describe(value),
     help: isNumber ? `quote it: "${value}"` : EXAMPLE[kind],
   };
 }
