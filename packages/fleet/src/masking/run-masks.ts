@@ -74,7 +74,7 @@ export async function maskReports(
     const mask = masks.get(runId);
     if (mask === undefined) return report;
     const hidden = {
-      ...(message && { message: mask.text(message) }),
+      ...(message && { message: mask.message(message) }),
       ...(output && { output: mask.text(output) }),
     };
     return report.kind === "task"

@@ -20,7 +20,9 @@ export interface Chunk extends OutputPiece {
 export interface SecretMask {
   /** How many characters before a chunk decide what it shows. */
   readonly contextLength: number;
-  /** Hides them in a message, or in the last lines that a report has. */
+  /** Hides them in a message, whose last word is whole even if a secret starts alike. */
+  message(text: string): string;
+  /** Hides them in the last lines that a report has. */
   text(text: string): string;
   /**
    * Hides them in ordered chunks, of which the first ones may be context. `rest` is what the last
@@ -38,6 +40,7 @@ export function secretMask(secrets: readonly string[]): SecretMask | undefined {
   const finders = findersOf([...values, ...traced]);
   return {
     contextLength: 2 * finders.reach,
+    message: (text) => maskRanges(text, finders.hidden(text, false, false), MASK),
     text: (text) => maskRanges(text, finders.hidden(text, isReportCut(text)), MASK),
     chunks(chunks) {
       const parts = unbrokenParts(chunks).map((part) => maskPart(finders, part));
@@ -53,7 +56,7 @@ interface Finders {
   /** No spelling of a value is longer than this. */
   readonly reach: number;
   /** The ranges to hide, in order. After a cut, the least remainder of a value counts. */
-  hidden(text: string, isCutAtStart: boolean): readonly ValueRange[];
+  hidden(text: string, isCutAtStart: boolean, isCutAtEnd?: boolean): readonly ValueRange[];
   /** The offset in a range from which its text may belong to a value that continues after it. */
   undecidedFrom(text: string, range: ValueRange): number;
 }
@@ -65,8 +68,8 @@ function findersOf(values: readonly string[]): Finders {
   const reach = values.reduce((most, one) => Math.max(most, 3 * jsonBytes(one)), 0);
   return {
     reach,
-    hidden(text, isCutAtStart) {
-      const ranges = find(text, { isCutAtEnd: true });
+    hidden(text, isCutAtStart, isCutAtEnd = true) {
+      const ranges = find(text, { isCutAtEnd });
       const [first] = isCutAtStart ? findParts(text.slice(0, reach), { isCutAtStart }) : [];
       if (first?.start !== 0) return ranges;
       const touching = ranges.filter(({ start }) => start <= first.end);

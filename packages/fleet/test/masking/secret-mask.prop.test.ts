@@ -76,3 +76,9 @@ it("no part of a secret is shown on either side of a cut", () => {
     }),
   );
 });
+
+it("a message keeps a last word with which a secret begins", () => {
+  const mask = secretMask(["postgres://ada:plum@db"]);
+  expect(mask?.message("could not pull image postgres")).toBe("could not pull image postgres");
+  expect(mask?.message("bad url postgres://ada:plum@db")).toBe("bad url [redacted]");
+});

@@ -121,7 +121,7 @@ const hasText = ({ history = "" }: JobRecord): boolean => /"(message|reason)":/.
 const isLarge = ({ spec, result = "" }: JobRecord): boolean =>
   spec.length + result.length > LARGE_BYTES;
 
-/** Mesh tells some failures by their message, which is shorter than this. */
+/** Mesh identifies some failures by their whole message, which is shorter than this. */
 const SHORT_MESSAGE = 200;
 
 /** Whether a row needs an attempt's message: it shows the last one, and a search reads others. */

@@ -25,7 +25,7 @@ const CERTAIN_NAME =
   /passw|passphrase|pwd|.pass$|otp|key|.secret$|(access|refresh|api|auth|session).?token$/i;
 /** What a validator says about a field of such a name. */
 const COMPLAINT =
-  /^(?=[\p{L}\s_.,'-]*(\d+ [\p{L}\s.]+)?$).*(\b(is|must|too|not)[ _]|required|invalid|missing)/iu;
+  /^(?=[\p{L}\s_.,'-]*(\d+ [\p{L}\s.]+)?$)(is |.*(\b(must|too|not)[ _]|required|invalid|missing))/iu;
 
 /**
  * Whether a string in an error is a credential. `names` are the fields that lead to it. A name
@@ -34,12 +34,13 @@ const COMPLAINT =
 export function isCredentialValue(names: readonly string[], text: string): boolean {
   const [name = "", owner = ""] = names.slice(-2).toReversed();
   if (text === "") return false;
-  if (isCredentialName(name) && CERTAIN_NAME.test(name))
+  if (isCredentialName(name) && (CERTAIN_NAME.test(name) || owner === "auth"))
     return /errors$/i.test(owner) ? looksGenerated(text) : !COMPLAINT.test(text.slice(0, 200));
   const isPart = isCredentialName(owner) && !/(id|name|type|code)$/i.test(name);
   // A parser's token can be an identifier such as `line12`.
   const isIdentifier = /tokens?$/i.test(isPart ? owner : name) && /^[a-z_]+\d{1,4}$/i.test(text);
-  return (isCredentialName(name) || isPart) && !isIdentifier && looksGenerated(text);
+  const isGenerated = looksGenerated(text) || /^\d{6,}$/.test(text);
+  return (isCredentialName(name) || isPart) && !isIdentifier && isGenerated;
 }
 
 /** A digit, a great length, or capitals and small letters in an order that no name has. */

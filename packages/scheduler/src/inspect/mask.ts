@@ -121,7 +121,7 @@ function isCompact(text: string, parsed: object): boolean {
   }
 }
 
-/** Yields only empty pieces, as chances of an interruption. */
+/** Whether a piece has the mask. Yields empty strings, so that the caller can pause. */
 function* hasMask(pieces: Iterable<string>): Generator<string, boolean> {
   for (const piece of pieces) {
     if (piece.includes(MASK)) return true;
@@ -142,7 +142,7 @@ const CUTS = [0, 7, 19, 37, 61, 89];
 /** A URL's password is recognized by the `@` after it, so the context ends with a whole word. */
 const REST_OF_WORD = /[^\s"]{0,10000}/y;
 
-/** The scrubbed text in pieces. It is cut only where what follows is scrubbed alike on its own. */
+/** The scrubbed text in pieces. It is cut only where that cannot change what is masked. */
 function* textPieces(text: string, scrub: Scrub): Generator<string, void> {
   let start = 0;
   for (let length = PIECE_LENGTH.min; ; length *= 2) {
@@ -170,7 +170,7 @@ function* textPieces(text: string, scrub: Scrub): Generator<string, void> {
 /** Masks the value of `name=value`, `name: value` and `"name":"value"`. */
 function assignmentScrubber(names: readonly string[]): Scrub {
   if (names.length === 0) return (text) => text;
-  const escaped = names.map((name) => name.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&"));
+  const escaped = names.map((name) => RegExp.escape(name));
   const label = new RegExp(String.raw`(?<!\w)(?:${escaped.join("|")})\\?["']? ?[:=][ \t]*`, "gi");
   return (text) => {
     let shown = "";

@@ -33,11 +33,7 @@ export function fingerprintsOf(
 const sorted = (_: string, value: unknown): unknown =>
   typeof value === "object" && value !== null && !Array.isArray(value)
     ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
-    : withoutBigInt(value);
-
-/** `JSON.stringify` throws for a `bigint`, which an input may have. */
-export const withoutBigInt = (value: unknown): unknown =>
-  typeof value === "bigint" ? `${value}n` : value;
+    : value;
 
 /** For each Job of a list, its index in the list of the first execution, if it was there. */
 export type ListMatch = readonly (number | undefined)[];

@@ -8,7 +8,7 @@ import type { JobRecord } from "../model/records.ts";
 import { parseSpec } from "../model/spec.ts";
 import { loadableBatches } from "../stores/batches.ts";
 import type { WriteStore } from "../stores/store.ts";
-import { type ListMatch, withoutBigInt } from "./child-lists.ts";
+import type { ListMatch } from "./child-lists.ts";
 import { childIdOf } from "./child-records.ts";
 
 const PAGE = 100;
@@ -113,9 +113,7 @@ function versionOf(
     for (const [key, inner] of isNested ? Object.entries(value) : [])
       add(Array.isArray(value) ? `${path}[${key}]` : `${path}.${key}`, inner);
   };
-  const json = JSON.stringify({ id: id ?? null, unique: unique ?? null, input }, (_, value) =>
-    withoutBigInt(value),
-  );
+  const json = JSON.stringify({ id: id ?? null, unique: unique ?? null, input });
   for (const [path, value] of Object.entries(JSON.parse(json))) add(path, value);
   return { index, fields, names, target: JSON.stringify([work, group]) };
 }

@@ -26,23 +26,23 @@ export interface Failure {
   readonly origin?: Origin;
   /** False for an operation from inside a step's function, which a replay may never issue again. */
   readonly isOuter?: boolean;
-  readonly error: Encoded;
+  readonly error: ErrorCopy;
   /** In format 8, for an error that was not copied: `flaw` names its class. */
   readonly isMissing?: true;
   readonly flaw?: string;
 }
 
 /** The copy of an error, as JSON. An array is a value with its type. */
-export type Encoded =
+export type ErrorCopy =
   | null
   | boolean
   | number
   | string
   | readonly ["undefined"]
   | readonly ["number" | "bigint" | "date" | "buffer" | "temporal", string]
-  | readonly ["array" | "set" | "map", readonly Encoded[]]
-  | readonly ["array" | "set", readonly Encoded[], "cut"]
-  | readonly ["map", readonly Encoded[], "Headers"]
+  | readonly ["array" | "set" | "map", readonly ErrorCopy[]]
+  | readonly ["array" | "set" | "map", readonly ErrorCopy[], "cut"]
+  | readonly ["map", readonly ErrorCopy[], "Headers"]
   | readonly ["instance", string, readonly Field[], LostClass?];
 
 /**
@@ -58,7 +58,7 @@ export type LostClass = readonly [
 
 export type Field = readonly [
   key: string | readonly [symbol: string],
-  Encoded,
+  ErrorCopy,
   isEnumerable: boolean,
 ];
 

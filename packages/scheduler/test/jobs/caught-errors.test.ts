@@ -1,6 +1,7 @@
 import { IncomingMessage } from "node:http";
 import { Socket } from "node:net";
 import { describe, expect, it } from "vitest";
+import { copyError, decodeError, errorClasses } from "../../src/handlers/steps/replayed-error.ts";
 import { createScheduler, type HandlerContext, RateLimitError } from "../../src/index.ts";
 import { memoryStore } from "../support/internal-stores.ts";
 import { schedulerOf } from "../support/one-handler.ts";
@@ -121,6 +122,30 @@ describe("a stored error", () => {
     const { stored } = await replayOf(Object.assign(new Error("no"), fields));
     expect(stored).not.toContain("hunter");
   });
+
+  it.each<object>([
+    { cmd: "az login -p Pw483920x" },
+    { auth: { pass: "x-483920" }, token: "483920", otp: 483_920 },
+    { config: { url: "/login", data: { pin: 483_920 } } },
+  ])("holds no option, code or number that is a credential in %o", async (fields) => {
+    const { stored } = await replayOf(Object.assign(new Error("no"), fields));
+    expect(stored).not.toContain("483920");
+  });
+
+  it.each([Object.fromEntries, (entries: never) => new Map(entries)])(
+    "reports the read of a collection that was cut",
+    (collect) => {
+      const entries = Array.from({ length: 12_000 }, (_, i) => [`id${i}`, "x".repeat(30)]);
+      const error = Object.assign(new Error("no"), { failed: collect(entries as never) });
+      const [classes, flaws] = [errorClasses({}), [] as string[]];
+      const onFlaw = ({ text }: { text: string }) => void flaws.push(text);
+      const copy = decodeError(copyError(error, classes), { classes, onFlaw, holder: {} });
+      expect([Object(copy).failed, flaws]).toEqual([
+        expect.anything(),
+        [expect.stringContaining("omits failed")],
+      ]);
+    },
+  );
 
   it("keeps the values of Temporal", async () => {
     const at = Temporal.ZonedDateTime.from("2027-03-01T12:00[Europe/Berlin]");

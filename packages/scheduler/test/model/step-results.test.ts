@@ -214,10 +214,20 @@ describe.each(["step", "input"])("as a %s's value", (way) => {
 
 it("a step stores no credential of a client, and every other one", async () => {
   const headers = { Authorization: "Bearer plum-kettle-1", accept: "*/*" };
-  const client = Object.assign(new EventEmitter(), { options: { password: "plum-kettle-2" } });
-  const config = { validateStatus() {}, headers, url: "https://a.example/?api_key=plum-kettle-3" };
+  const options = { password: "plum-kettle-2", appid: "plum1kettle2" };
+  const client = Object.assign(new EventEmitter(), { options, connect() {} });
+  const session = Object.assign(new EventEmitter(), { token: "mine" });
+  const failure = Object.assign(new Error("no"), { cmd: "mongodump -p plum-kettle-4" });
+  const data = { accessToken: "mine", notes: "a".repeat(300) };
+  const config = {
+    validateStatus() {},
+    data,
+    headers,
+    url: "https://a.example/?api_key=plum-kettle-3",
+  };
   const { run, test } = schedulerOf(async ({ step }) => {
-    const copy = await step("a", () => ({ client, config, data: { accessToken: "mine" } }));
+    const copy = await step("a", () => ({ client, config, data, session, failure }));
+    expect(copy.session.token).toBe("mine");
     expect([copy.data.accessToken, copy.config.headers.accept]).toEqual(["mine", "*/*"]);
     return copy.config.headers.Authorization;
   });

@@ -25,7 +25,11 @@ export function misreadsOf(original: unknown, copy: unknown): string[] {
       const { message } = error as Error;
       const at = /was not stored whole: JSON cannot hold the [\w ]+?(?: at (.*?))?: /.exec(message);
       const isAbove = at && `${path.join(".")}.`.startsWith(at[1] ? `${at[1]}.` : "");
-      if (!isAbove) misreads.push(`${path.join(".")} threw: ${message}`);
+      // Only a hidden member, or something other than data, may be lost.
+      const isData = ["string", "number", "boolean", "bigint"].includes(typeof one);
+      const isWhole =
+        at?.[1] === path.join(".") && !/the (getter|hidden field|credential)/.test(message);
+      if (!isAbove || (isData && isWhole)) misreads.push(`${path.join(".")} threw: ${message}`);
     }
   };
   compare(original, () => copy, []);

@@ -8,6 +8,7 @@ import {
   isPrivateField,
   isRequest,
   looksGenerated,
+  mayBePrivateField,
   OMITTED,
   withoutCredentials,
 } from "../../errors/credentials.ts";
@@ -19,7 +20,7 @@ import {
 } from "../../errors/errors.ts";
 import { type ErrorClass, holdInstanceTests, onInstanceTest } from "../../errors/instance-tests.ts";
 import { fieldOf, headlineOf } from "../../errors/thrown.ts";
-import type { Encoded, Field, LostClass } from "../../model/stored-failures.ts";
+import type { ErrorCopy, Field, LostClass } from "../../model/stored-failures.ts";
 import { encodeOrRefuse, parseStoredValue } from "../../model/values.ts";
 
 const MAX_BYTES = 256 * 1024;
@@ -78,7 +79,7 @@ export interface Flaw {
 }
 
 /** A copy without credentials, or only the message of an unreadable error. Never throws. */
-export function copyError(thrown: unknown, classes: ErrorClasses): Encoded {
+export function copyError(thrown: unknown, classes: ErrorClasses): ErrorCopy {
   for (const limits of LIMITS) {
     try {
       const copy = encodeError(thrown, classes, limits);
@@ -136,7 +137,7 @@ interface Place {
  * An instance of an unknown class gets its nearest known class. Cycles are cut. Throws as soon as
  * the copy is sure to be too large.
  */
-function encodeError(thrown: unknown, classes: ErrorClasses, limits: Limits): Encoded {
+function encodeError(thrown: unknown, classes: ErrorClasses, limits: Limits): ErrorCopy {
   const [maxLength, maxItems, maxDepth] = limits;
   let size = 0;
   const grow = (length: number): void => {
@@ -150,11 +151,12 @@ function encodeError(thrown: unknown, classes: ErrorClasses, limits: Limits): En
     if (isHiddenText(masked, place)) return OMITTED;
     return text.length > maxLength ? masked.slice(0, maxLength) + OMITTED : masked;
   };
-  const encode = (value: unknown, place: Place): Encoded => {
+  const encode = (value: unknown, place: Place): ErrorCopy => {
     const { owners, level } = place;
     grow(2);
     if (value === null || typeof value === "boolean") return value;
     if (typeof value === "string") return encodeText(value, place);
+    if (typeof value === "number" && isHiddenNumber(value, place)) return OMITTED;
     if (typeof value === "number") return Number.isFinite(value) ? value : ["number", `${value}`];
     if (typeof value === "bigint") return ["bigint", `${value}`];
     grow(10);
@@ -172,27 +174,30 @@ function encodeError(thrown: unknown, classes: ErrorClasses, limits: Limits): En
       const text = encodeText(value.toString("latin1", 0, 2 * maxLength), place);
       return ["buffer", Buffer.from(text, "latin1").toString("base64")];
     }
-    const inner = (item: unknown, name?: string): Encoded =>
+    const inner = (item: unknown, name?: string): ErrorCopy =>
       encode(item, placeIn(place, value, item, name));
     const first = <T>(items: Iterable<T>): T[] => Iterator.from(items).take(maxItems).toArray();
-    const list = (type: "array" | "set", items: Iterable<unknown>, count: number): Encoded => {
+    const list = (type: "array" | "set", items: Iterable<unknown>, count: number): ErrorCopy => {
       const kept = first(items).map((item) => inner(item));
       return count > maxItems ? [type, kept, "cut"] : [type, kept];
     };
-    const entries = (): Encoded[] =>
+    const entries = (): ErrorCopy[] =>
       first(value as Map<unknown, unknown>).map(([name, item]) => [
         "array",
         typeof name === "string" ? [name, inner(item, name)] : [inner(name), inner(item)],
       ]);
     if (Array.isArray(value)) return list("array", value, value.length);
     if (value instanceof Set) return list("set", value, value.size);
-    if (value instanceof Map) return ["map", entries()];
+    if (value instanceof Map)
+      return value.size > maxItems ? ["map", entries(), "cut"] : ["map", entries()];
     if (tag === "Headers") return ["map", entries(), "Headers"];
     const name = listedNameOf(value, classes) ?? nearestKnown(classOf(value), classes);
     const lost = level === 0 ? lostClassOf(value, classes) : undefined;
-    const fields = first(fieldsOf(value, name, lost?.getters)).map(
+    const all = fieldsOf(value, name, lost?.getters);
+    const fields = first(all).map(
       ([own, field, isEnumerable]): Field => [own, inner(field, `${own}`), isEnumerable],
     );
+    if (all.length > maxItems) fields.push(MORE_FIELDS);
     return lost ? ["instance", name, fields, lost.type] : ["instance", name, fields];
   };
   return encode(thrown, { names: [], owners: [], level: 0, isPrivate: false });
@@ -226,11 +231,21 @@ const BODY = /^(data|body|json|form|variables)$/;
 /** In a request, any generated word can be a credential, such as the path of a webhook. */
 function isHiddenText(text: string, { names, level, isPrivate }: Place): boolean {
   if (isPrivate) return names.at(-1) !== "method";
+  // Any option of a command can be a secret.
+  const isCommand = /cmd|command|shortMessage/i.test(names.at(-1) ?? "");
+  if (isCommand && looksGenerated(/ --?[a-z].*/is.exec(text)?.[0] ?? "")) return true;
   return level > 0 ? looksGenerated(text) : isCredentialValue(names, text);
 }
 
+const isHiddenNumber = (value: number, { names, isPrivate }: Place): boolean =>
+  (isPrivate && names.some((name) => BODY.test(name))) ||
+  mayBePrivateField(names.at(-1) ?? "", value);
+
 /** What the copy of an instance loses with its class. An error's getters are copied as fields. */
-function lostClassOf(value: object, classes: ErrorClasses) {
+function lostClassOf(
+  value: object,
+  classes: ErrorClasses,
+): { readonly type: LostClass; readonly getters: readonly string[] } | undefined {
   const name = unknownClassOf(value, classes);
   if (name === undefined) return undefined;
   const [names, methods, getters]: [string[], string[], string[]] = [[], [], []];
@@ -259,10 +274,10 @@ interface Decoding {
 }
 
 /** No constructor of the caller's is run. */
-export function decodeError(encoded: Encoded, decoding: Decoding): unknown {
+export function decodeError(encoded: ErrorCopy, decoding: Decoding): unknown {
   if (typeof encoded !== "object" || encoded === null) return encoded;
   const { onFlaw } = decoding;
-  const decode = (item: Encoded): unknown => decodeError(item, decoding);
+  const decode = (item: ErrorCopy): unknown => decodeError(item, decoding);
   const reportOmitted = (field: string): void =>
     onFlaw({
       text: `its stored error omits ${field}, which is large or may be a secret: do not read it`,
@@ -286,7 +301,7 @@ export function decodeError(encoded: Encoded, decoding: Decoding): unknown {
       return new Set(encoded[1].map(decode));
     case "map": {
       const entries = encoded[1].map(decode) as [string, string][];
-      const map = encoded.length > 2 ? new Headers(entries) : new Map(entries);
+      const map = encoded[2] === "Headers" ? new Headers(entries) : new Map(entries);
       const read = map.get.bind(map);
       const get = (key: string): unknown => {
         if (hasOmission(read(key))) reportOmitted(key);
@@ -333,11 +348,16 @@ const hasOmission = (value: unknown): boolean =>
     ? value.some(hasOmission)
     : typeof value === "string" && value.includes(OMITTED);
 
-const isCut = (field: Encoded): boolean => Array.isArray(field) && field[2] === "cut";
+/** The last field of an object that had more. */
+const MORE_FIELDS: Field = [OMITTED, true, false];
+
+const isCut = (field: ErrorCopy): boolean =>
+  Array.isArray(field) &&
+  (field[0] === "instance" ? field[2].at(-1)?.[0] === OMITTED : field[2] === "cut");
 
 /** An instance of the stored class, or of a stand-in with its name that sees `instanceof`. */
 function emptyInstance(
-  [, name, fields, lost]: Extract<Encoded, readonly ["instance", ...unknown[]]>,
+  [, name, fields, lost]: Extract<ErrorCopy, readonly ["instance", ...unknown[]]>,
   { classes, onFlaw, holder }: Decoding,
 ): object {
   const [lostName = name.replace("listed ", ""), , bases = [], isUnseen] = lost ?? [];
@@ -373,7 +393,11 @@ function emptyInstance(
 }
 
 /** The own fields, and what a getter or an unknown class provides of an error's usual ones. */
-function fieldsOf(value: object, className: string, getters: readonly string[] = []) {
+function fieldsOf(
+  value: object,
+  className: string,
+  getters: readonly string[] = [],
+): readonly (readonly [Field[0], unknown, boolean])[] {
   // The `headers` of a response of Node.js are a getter that no loop finds.
   const usual = className === "Object" ? ["headers"] : ["name", "message", "code", "headers"];
   const keys = new Set([

@@ -2,7 +2,7 @@
 // copies a shared part only once. So it knows the size before it lists any path.
 
 import { isPlainMap, setOwn } from "@mesh/input";
-import { isCredential, withoutCredentials } from "../../errors/credentials.ts";
+import { isCredential, looksGenerated, withoutCredentials } from "../../errors/credentials.ts";
 import { headlineOf } from "../../errors/thrown.ts";
 import {
   errorOfUse,
@@ -45,6 +45,8 @@ interface Copy {
   readonly marked?: MarkedParts | undefined;
 }
 
+type Copies = Map<object, readonly [Copy, bytes: number, pathBytes: number]>;
+
 type MarkedParts = (readonly [string | number, Copy])[];
 
 interface Walk extends EncodeOptions {
@@ -52,7 +54,9 @@ interface Walk extends EncodeOptions {
   /** The objects that the path leads through. */
   readonly ancestors: object[];
   /** The objects that would be costly to copy again, each with what it has spent. */
-  readonly copies: Map<object, readonly [Copy, bytes: number, pathBytes: number]>;
+  readonly copies: Copies;
+  /** The same inside clients, where a copy lacks the credentials. */
+  copiesInClients?: Copies;
   /** The JSON has about this size so far. */
   bytes: number;
   /** The same for the paths of the marks. */
@@ -138,7 +142,9 @@ function copyInvalid(type: "number" | "invalid Date", text: string, walk: Walk):
 }
 
 function copyOnce(value: object, walk: Walk): Copy {
-  const { ancestors, copies, bytes, pathBytes, isInClient } = walk;
+  const { ancestors, bytes, pathBytes, isInClient } = walk;
+  if (isInClient) walk.copiesInClients ??= new Map();
+  const copies = (isInClient && walk.copiesInClients) || walk.copies;
   const earlier = copies.get(value);
   if (earlier) {
     spend(walk, earlier[1], earlier[2]);
@@ -205,8 +211,10 @@ function copyLost(value: object, type: string, walk: Walk): Copy {
   if (type !== "Error") return { ...copyFields(value, walk), type };
   // An error, as in the result of `Promise.allSettled`, loses only its class and its stack.
   const { name, message, cause, code, errors } = value as AggregateError & { code?: unknown };
-  const fields = { name, message: withoutCredentials(`${message}`), cause, code, errors, ...value };
-  return { ...copyFields(fields, walk), type };
+  const fields = Object.entries({ name, message, cause, code, errors, ...value }).map(
+    ([key, field]) => [key, typeof field === "string" ? withoutCredentials(field) : field],
+  );
+  return { ...copyFields(Object.fromEntries(fields), walk), type };
 }
 
 function copyDate(date: Date, walk: Walk): Copy {
@@ -292,7 +300,8 @@ function copyPart(parent: object, key: string | number, walk: Walk): Copy {
 }
 
 const isSecret = (name: string, value: unknown): boolean =>
-  isCredential(name, value) || (typeof value === "string" && withoutCredentials(value) !== value);
+  isCredential(name, value) ||
+  (typeof value === "string" && (looksGenerated(value) || withoutCredentials(value) !== value));
 
 function withMembers(copy: Copy, members: readonly Member[], walk: Walk): Copy {
   let { marked } = copy;

@@ -54,7 +54,8 @@ export const isEmitter = (value: object): boolean =>
   typeof Reflect.get(value, "emit") === "function" && "removeListener" in value;
 
 /** Whether this is a connection, or the settings of a request as axios and gaxios return them. */
-export const isClient = (value: object): boolean => "validateStatus" in value || isEmitter(value);
+export const isClient = (value: object): boolean =>
+  "validateStatus" in value || ("connect" in value && isEmitter(value));
 
 /** Recognises RxJS by its operators, and other libraries by the key that they interoperate with. */
 export function isObservable(value: unknown): boolean {
