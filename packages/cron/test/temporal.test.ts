@@ -48,3 +48,9 @@ it.each([zoned, zoned.withCalendar("hebrew")])("the text %s is a valid startAt",
   const times = cron.timetable({ schedule: "* * * * *", startAt: at.toString() });
   expect(times.first(0)).toBe(zoned.epochMilliseconds);
 });
+
+it("a form's row can have null as its dialect and zone", () => {
+  const parsed = cron.parseSchedule("0 9 * * *", { dialect: null, seed: null });
+  expect(cron.admitSchedule("0 9 * * *", { dialect: null }).ok).toBe(true);
+  expect(cron.nextOccurrence(parsed, 0, { timeZone: null })).toBe(9 * 3_600_000);
+});

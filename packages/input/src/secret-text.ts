@@ -140,6 +140,7 @@ function rowsOf(syntax: Syntax): readonly Row[] {
     ["", r`:${named(r`(?:\\?["'])?:`)}${isText ? r`[ \t]*${NO_PROSE}` : r`\s*`}`],
     ["", r`--(?<![\w-]--)(?!no-)(?<name>[\w-]{0,100}${NAME_END[syntax]})\s+(?![\s-])${noSentence}`],
     ["password", r`\bsshpass\s+-p\s*`],
+    option("keytool|jarsigner", r`-(?:src|dest)?(?:store|key)pass\s+`),
     option(r`(?:mysql|mariadb)[\w-]{0,20}`, "-p"),
     option("mongo(?:sh|dump|restore|export|import)?|(?:docker|podman) login", r`-p\s*`),
     option("(?:redis|valkey)-cli", r`-a\s+`),
@@ -174,6 +175,10 @@ function rowsOf(syntax: Syntax): readonly Row[] {
     // A URL's parameter, also inside an encoded URL. A short `code` is that of a country.
     ["key", r`([?&#;]|%3F|%26)(?<parameter>(?:(?!%3F|%26)[\w.%[\]-]){1,100}?)(=|%3D)`, QUERY_VALUE],
     ["code", r`(?:[?&#;]|%3F|%26)code(?:=|%3D)(?=[^\s&"#?;]{16})`, QUERY_VALUE],
+    ["password", r`\b(?:PASSWORD|IDENTIFIED(?: WITH \w{1,40})? BY) (?=')`, undefined, ""],
+    ["password", r`<(?:passw(?:or)?d|secret|api_?key)>`, "[^<]+"],
+    // Drizzle lists the values of a failed query, without their columns.
+    ["parameters", r`\bFailed query: (?=${IN_QUERY}${SECRET_COLUMN})${IN_QUERY}\nparams: `, ".+"],
     // The details of PostgreSQL. A failing row has every column, without its name.
     ["key", r`\bKey \([\w", ]{0,200}?${NAME_END.text}(?<!${PLAIN})\b[\w", ]{0,200}\)=\(`, PG_KEY],
     ["row", r`\bFailing row contains \(`, r`.+?(?=\)\.|(?!.))`],
@@ -181,6 +186,8 @@ function rowsOf(syntax: Syntax): readonly Row[] {
   return isText ? [...rows, ...guesses] : rows;
 }
 
+const IN_QUERY = r`(?:(?!Failed query: |\nparams: )[^]){0,9999}?`;
+const SECRET_COLUMN = r`(?:password|secret|token|api_?key)(?:_?hash)?["\x60]`;
 const VARIABLE_KEY = "(?<!CACHE|S3|OBJECT|PUBLIC|IDEMPOTENCY)_KEY";
 const QUERY_VALUE = r`[^\s&"#?;]+`;
 const PG_KEY = r`.+?(?=\) (?:already|is|conflicts) |\)?\.?(?!.))`;

@@ -57,6 +57,7 @@ export const SECRETS = lines`
   mariadb-dump -p"§"
   docker login -u ci -p § registry.example.com
   sshpass -p § ssh -p 22 example.com
+  keytool -list -storepass §
   redis-cli -h cache -a § save
   ldapsearch -x -w § uid=ada
   sqlcmd -S db -P §
@@ -69,6 +70,9 @@ export const SECRETS = lines`
 
 /** Found only in text: an importer would extract too much with these rows. */
 export const GUESSES = lines`
+  ALTER ROLE app PASSWORD '§'
+  CREATE USER app IDENTIFIED BY '§'
+  <password>§</password>
   host=db password = §
   curl -H "Cookie: theme=dark; id=§"
   {"headers":{"cookie":"sid=§"}}

@@ -99,3 +99,11 @@ it.each([
   for (const syntax of ["text", "script"] as const)
     expect(hideSecrets(text, syntax).includes(SECRET)).toBe(false);
 });
+
+it.each([
+  ["password", "***"],
+  ["name", "a@b.example,plum"],
+])("the values of a failed query with the column %s are %s", (column, shown) => {
+  const query = `Failed query: insert into "users" ("email", "${column}") values ($1, $2)\nparams: `;
+  expect(hideSecrets(`${query}a@b.example,plum`, "text")).toBe(query + shown);
+});

@@ -23,9 +23,9 @@ import { unreachedStep } from "./steps.ts";
 /** How to read the text of a schedule. */
 export interface ParseScheduleOptions {
   /** The program for which the text was written. If absent, the text has five strict fields. */
-  readonly dialect?: CronDialect | undefined;
+  readonly dialect?: CronDialect | null | undefined;
   /** Selects the values of cron-parser's `H`, as its `hashSeed` does: a Job's name or id. */
-  readonly seed?: string | number | bigint | undefined;
+  readonly seed?: string | number | bigint | null | undefined;
 }
 
 /**
@@ -35,7 +35,7 @@ export interface ParseScheduleOptions {
  * @example parseSchedule("30 0 9 ? * 6#3", { dialect: "quartz" }).seconds // [30]
  */
 export function parseSchedule(text: string, options: ParseScheduleOptions = {}): CronSchedule {
-  return orThrow(safeParseSchedule(text, options), text, options.dialect);
+  return orThrow(safeParseSchedule(text, options), text, options.dialect ?? undefined);
 }
 
 /**
@@ -106,9 +106,9 @@ function read(text: string, options: ParseScheduleOptions): ParseResult<CronSche
   if (typeof options === "string" || options === null) {
     throw argumentTypeError(`options must be an object with a dialect, found ${quote(options)}`);
   }
-  const { dialect } = options;
+  const [dialect, given] = [options.dialect ?? undefined, options.seed ?? undefined];
   checkDialect(dialect);
-  const seed = options.seed === undefined ? undefined : checkId(options.seed, "seed");
+  const seed = given === undefined ? undefined : checkId(given, "seed");
   if (dialect === undefined) {
     const result = readStrict(text);
     return result.ok ? { ...result, value: frozen(strictSchedule(result.value)) } : result;

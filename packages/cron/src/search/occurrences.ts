@@ -15,7 +15,7 @@ import { MAX_SHIFT } from "./zoned.ts";
 /** The time zone of an expression, and what happens when clocks are changed there. */
 export interface Zoned {
   /** An IANA name such as `Europe/Belgrade`. The default is `UTC`, not the zone of the process. */
-  readonly timeZone?: string | undefined;
+  readonly timeZone?: string | null | undefined;
   /**
    * What happens to a time that the clock skips or shows twice. `Once`, the default: both occur
    * once, a skipped time when the clock has jumped, a repeated time when it is first shown.

@@ -181,7 +181,8 @@ function meantWallTime(text: string, field: string): Instant {
  * Formats a wall-clock time (encoded as if it were UTC) with the zone's offset. A time that a clock
  * change skips or repeats gets the offset from before the change.
  */
-function withOffset(wall: Instant, { timeZone = "UTC", zones }: Zoned): string {
+function withOffset(wall: Instant, { timeZone: name, zones }: Zoned): string {
+  const timeZone = name ?? "UTC";
   const text = new Date(wall).toISOString().slice(0, 19).replace(/:00$/, "");
   const isZoned = timeZone !== "UTC" && admitTimeZone(timeZone, { zones }).ok;
   if (!isZoned || !isInstant(wall - 2 * DAY_MS) || !isInstant(wall + 2 * DAY_MS)) return `${text}Z`;

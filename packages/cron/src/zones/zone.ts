@@ -44,7 +44,7 @@ let lastZone: Zone | undefined;
 
 /** The options of a function that concern time zones. */
 interface ZoneOptions {
-  readonly timeZone?: string | undefined;
+  readonly timeZone?: string | null | undefined;
   readonly zones?: ZoneSource | undefined;
 }
 

@@ -24,8 +24,9 @@ export function isCredential(name: string, value: unknown): boolean {
 const CERTAIN_NAME =
   /passw|passphrase|pwd|.pass$|otp|key|.secret$|(access|refresh|api|auth|session).?token$/i;
 /** What a validator says about a field of such a name. */
-const COMPLAINT =
-  /^(?=[\p{L}\s_.,'-]*(\d+ [\p{L}\s.]+)?$)(is |.*(\b(must|too|not)[ _]|required|invalid|missing))/iu;
+const COMPLAINT = /^is |\b(must|too|not)[ _]|required|invalid|missing/i;
+const SENTENCE = /^[\p{L}\s_.,'-]*(\d+ [\p{L}\s.]+)?$/u;
+const isComplaint = (text: string): boolean => SENTENCE.test(text) && COMPLAINT.test(text);
 
 /**
  * Whether a string in an error is a credential. `names` are the fields that lead to it. A name
@@ -35,7 +36,7 @@ export function isCredentialValue(names: readonly string[], text: string): boole
   const [name = "", owner = ""] = names.slice(-2).toReversed();
   if (text === "") return false;
   if (isCredentialName(name) && (CERTAIN_NAME.test(name) || owner === "auth"))
-    return /errors$/i.test(owner) ? looksGenerated(text) : !COMPLAINT.test(text.slice(0, 200));
+    return /errors$/i.test(owner) ? looksGenerated(text) : !isComplaint(text.slice(0, 200));
   const isPart = isCredentialName(owner) && !/(id|name|type|code)$/i.test(name);
   // A parser's token can be an identifier such as `line12`.
   const isIdentifier = /tokens?$/i.test(isPart ? owner : name) && /^[a-z_]+\d{1,4}$/i.test(text);
