@@ -43,8 +43,8 @@ describe.each([
 
 it.each([
   ["memory: 512", "write 512Mi: without a suffix, it is bytes"],
-  ["memory: 1024, limits: {memory: 2048}", "write 2048Mi: without a suffix, it is bytes"],
-  ["memory: 0.5", 'memory is written in bytes with a suffix, such as "128Mi" or "1Gi"'],
+  ["memory: 1Gi, limits: {memory: 2048}", "write 2048Mi: without a suffix, it is bytes"],
+  ["memory: 0.5", "write 0.5Gi: without a suffix, it is bytes"],
 ])("the number in %s, which has no unit, gets the help %s", (field, help) => {
   const text = `name: report\nimage: ${image}\nresources: {${field}}\n`;
   // The type of these diagnostics has a range, so this compiles without `?.`.

@@ -22,9 +22,12 @@ it.each([Number.NaN, Infinity, -Infinity, "-5", null, new Date(0), START / 1000]
     const { id } = await enqueue({});
     for (const [option, call] of Object.entries({
       delaySeconds: enqueue,
-      activeDeadlineSeconds: enqueue,
-      attemptDeadlineSeconds: enqueue,
-      ttlSecondsAfterFinished: enqueue,
+      // In a Job's policy, null counts as absent.
+      ...(wrong !== null && {
+        activeDeadlineSeconds: enqueue,
+        attemptDeadlineSeconds: enqueue,
+        ttlSecondsAfterFinished: enqueue,
+      }),
       seconds: (fields: object) => enqueue({ debounce: { key: "k", ...fields } }),
       timeoutSeconds: (fields: object) => scheduler.waitFor(id, fields),
       maxSeconds: scheduler.runDue,

@@ -160,7 +160,7 @@ export function quantityTypeProblem(value: unknown, kind: QuantityKind): Problem
   const isNumber = typeof value === "number";
   const base = { code: "quantity.type", found: describe(value) } as const;
   if (isNumber && !isAmountNumber(value, kind)) {
-    const help = `write ${value}Mi or ${value}Gi: without a suffix, it is bytes`;
+    const help = `write ${value}${value < 64 ? "Gi" : "Mi"}: without a suffix, it is bytes`;
     return { ...base, message: "memory needs a suffix", help };
   }
   return {
