@@ -6,5 +6,7 @@ export { offersOf } from "./finish/offers.ts";
 export { importKubernetes } from "./kubernetes/import.ts";
 export type { Entry, Fault, HostMount, ImportOptions, RunAs, Search } from "./model/entry.ts";
 export { hasMoved, type NextStart, nextStarts } from "./next-starts.ts";
+export { needOfCompose } from "./ofelia/compose-project.ts";
 export { importCompose, importOfelia } from "./ofelia/import.ts";
+export { quoteWord } from "./shell/words.ts";
 export { type Scheduled, withStoredNames } from "./stored-names.ts";

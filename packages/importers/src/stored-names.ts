@@ -3,7 +3,14 @@
 import type { CronJobManifest, JobTemplate } from "@mesh/declaration";
 import { IMPORTED_AS, identityOf } from "./crontab/identity.ts";
 import { isCronProcess } from "./crontab/process.ts";
-import { machineOf, numbered, readableName, selectedNodes, unnumbered } from "./model/names.ts";
+import {
+  digestWithoutNodes,
+  machineOf,
+  numbered,
+  readableName,
+  selectedNodes,
+  unnumbered,
+} from "./model/names.ts";
 import { nameOfCommand } from "./shell/programs.ts";
 
 /** What is compared of a CronJob, in a file or on a server. */
@@ -110,7 +117,9 @@ function isSameWork(own: Identified, other: Identified): boolean {
 function isEarlierImport(own: Identified, other: Identified): boolean {
   if (other.nodes !== own.nodes && other.nodes !== "") return false;
   const { line } = own;
-  if (line === undefined) return other.family === "" && isSameOfeliaJob(own, other);
+  if (line === undefined && other.family !== "")
+    return other.family.endsWith(digestWithoutNodes(own.family, own.jobTemplate.placement));
+  if (line === undefined) return isSameOfeliaJob(own, other);
   if (other.line?.command !== line.command) return false;
   const { facts } = other.line;
   // A variable that a current import lacks makes it another line, unless an option supplies it.

@@ -35,8 +35,8 @@ const withTarget = ({ volumeMounts }: { volumeMounts: Fields[] }) => ({
   volumeMounts: volumeMounts.map((mount) => ({ ...mount, mountPath: "/v" })),
 });
 const composed = (file: Fields, accept: readonly string[], viaDocker = false) => {
-  const readVariables = (path: string) => (path === "more.env" ? { B: "c" } : undefined);
-  const options = { accept, runAs, placement, viaDocker, directory: "/srv/shop", readVariables };
+  const all = [...accept, "new-container"];
+  const options = { accept: all, runAs, placement, viaDocker, directory: "/srv/shop" };
   return importCompose(file, options).entries;
 };
 const compose = (parts: Fields, accept: readonly string[]) => composed(composeFile(parts), accept);
@@ -145,13 +145,6 @@ const PLACES: readonly Place[] = [
     irrelevant: { optional: true, defaultMode: 0o400 },
   },
   {
-    name: "a Compose file",
-    convert: (fields, accept) => composed({ ...composeFile({}), ...fields }, accept),
-    converted: { name: "other" },
-    refused: { include: ["more.yaml"] },
-    irrelevant: { version: "3", "x-shared": 1 },
-  },
-  {
     name: "a service",
     convert: (fields, accept) => {
       const service = { entrypoint: "start", ...fields };
@@ -160,7 +153,6 @@ const PLACES: readonly Place[] = [
     converted: {
       cpus: 0.05,
       entrypoint: "other",
-      env_file: "more.env",
       environment: ["A=b"],
       mem_limit: "1gb",
       mem_reservation: "64m",
@@ -170,7 +162,12 @@ const PLACES: readonly Place[] = [
       volumes: ["a:/a"],
       working_dir: "/a",
     },
-    refused: { cap_add: ["NET_ADMIN"], extra_hosts: ["a:192.0.2.1"], profiles: ["a"] },
+    refused: {
+      cap_add: ["NET_ADMIN"],
+      extra_hosts: ["a:192.0.2.1"],
+      profiles: ["a"],
+      env_file: "a",
+    },
     irrelevant: { build: ".", depends_on: ["db"], restart: "always", ports: [80], tty: true },
   },
   {

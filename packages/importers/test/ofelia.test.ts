@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { offersOf } from "../src/index.ts";
+import { needOfCompose, offersOf } from "../src/index.ts";
 import {
   composeFile,
   fromCompose,
@@ -63,7 +63,7 @@ describe("the service of a job", () => {
 });
 
 it.each([
-  [{ daemon: { env_file: ".env" } }, ["--tz <zone>"], "env_file may set TZ"],
+  [{ daemon: { build: "." } }, ["--tz <zone>"], "build may set TZ"],
   [{ daemon: { environment: ["TZ"] } }, ["--tz <zone>"], "TZ has no value"],
   [{ daemon: { environment: ["TZ=Mars/Base"] } }, ["--tz <zone>"], "not a known time zone"],
   [
@@ -71,7 +71,6 @@ it.each([
     ["converted", "--accept config"],
     "config.ini",
   ],
-  [{ labels: { "no-overlap": "$ONCE" } }, ["--env ONCE=<value>"], "docker compose config"],
   [{ labels: { "no-overlap": "maybe" } }, ["left out"], "true or false"],
   [{ type: "job-compose" }, ["left out"], "cannot be imported"],
 ])("a file with %j gives %j", (parts, outcomes, reason) => {
@@ -130,99 +129,57 @@ describe("the label user", () => {
   });
 });
 
-describe("a variable of a Compose file", () => {
-  const withFiles = (files: Record<string, object>) => ({
-    readVariables: (path: string) => files[path],
-  });
-  const dotEnv = withFiles({ ".env": { TAG: "2", EMPTY: "" } });
+describe("a Compose file", () => {
+  const output = { networks: { default: null } };
 
   it.each([
-    ["$TAG", "2"],
-    [`\${TAG}.1`, "2.1"],
-    [`\${TAG:-3}`, "2"],
-    [`\${OTHER:-3}`, "3"],
-    [`\${EMPTY:-3}`, "3"],
-    [`a\${EMPTY-3}`, "a"],
-    [`\${OTHER:-\${TAG}}`, "2"],
-    [`\${TAG:+set}`, "set"],
-    [`\${TAG:?is required}`, "2"],
-    ["$$TAG", "$TAG"],
-    ["$COMPOSE_PROJECT_NAME", "shop"],
-  ])("%s is %j with the file .env", (text, value) => {
-    const entries = imported({ service: { environment: { A: text } } }, dotEnv);
-    expect(templatesOf(entries)).toMatchObject([{ environment: { A: value } }]);
+    [{ image: "app:$TAG" }, "variables"],
+    [{ ports: [`\${PORT:-80}:80`] }, "variables"],
+    [{ command: "echo $$$A" }, "variables"],
+    [{ environment: ["FROM_SHELL"] }, "variables"],
+    [{ environment: { FROM_SHELL: null } }, "variables"],
+    [{ ...output, env_file: "a.env" }, "env_file"],
+    [{ ...output, extends: "base" }, "extends"],
+    [{ label_file: "a" }, "label_file"],
+    [{ command: "echo $$A $(date) 5$", environment: ["A="] }, undefined],
+    [{ ...output, environment: { UNSET: null }, label_file: ["/a"] }, undefined],
+  ])("with a service that has %j needs Compose for %s", (app, need) => {
+    expect(needOfCompose({ name: "shop", services: { app } })).toBe(need);
   });
 
-  it("has the value of --env before that of .env", () => {
-    const options = { ...dotEnv, variables: { TAG: "5" } };
-    const entries = imported({ service: { image: "app:$TAG", environment: ["TAG"] } }, options);
-    expect(templatesOf(entries)).toMatchObject([{ image: "app:5", environment: { TAG: "5" } }]);
+  it("with an include needs Compose", () => {
+    expect(needOfCompose({ include: ["a.yaml"] })).toBe("include");
   });
 
-  it.each([
-    [{ service: { image: `app:\${TAG:-3}` } }, "--env TAG=3"],
-    [{ service: { environment: ["FROM_SHELL"] } }, "--env FROM_SHELL=<value>"],
-    [{ service: { volumes: ["$DATA/a:/a"] } }, "--env DATA=<value>"],
-    [{ labels: { schedule: "$AT" } }, "--env AT=<value>"],
-    [{ labels: { command: "tidy $WHAT" } }, "--env WHAT=<value>"],
-    [{ service: { ports: ["$PORT:80"] } }, "converted"],
-    [{ service: { environment: { PASSWORD: "$DB_PASSWORD" } } }, "converted"],
-  ])("without a value in %j: %s", (parts, outcome) => {
-    expect(outcomesOf(imported(parts))).toEqual([outcome]);
-  });
-
-  const files = withFiles({
-    "a.env": { A: "a", B: "a", C: "a", TZ: "Asia/Tokyo" },
-    "b.env": { B: "b", C: "b" },
-  });
-
-  it("comes from the last env_file, unless the service sets it", () => {
-    const service = { env_file: ["a.env", { path: "b.env" }], environment: { C: "own" } };
-    expect(templatesOf(imported({ service }, files))).toMatchObject([
-      { environment: { A: "a", B: "b", C: "own" } },
-    ]);
-  });
-
-  it("in Ofelia's env_file gives the time zone", () => {
-    const entries = imported({ daemon: { env_file: "a.env" } }, files);
-    expect(manifestsOf(entries)).toMatchObject([{ timezone: "Asia/Tokyo" }]);
-  });
-
-  it.each([
-    ["gone.env", VIA_DOCKER],
-    [[{ path: "gone.env", required: false }], "converted"],
-  ])("in the missing env_file %j: %s", (env_file, outcome) => {
-    expect(outcomesOf(imported({ service: { env_file } }, files))).toEqual([outcome]);
+  it("has $$ for each $, and no variable that is unset", () => {
+    const service = { environment: { A: "$$a$$$$b", B: null }, deploy: { placement: {} } };
+    const [template] = templatesOf(imported({ service }));
+    expect(template?.environment).toEqual({ A: "$a$$b" });
   });
 });
 
-describe("a job-exec", () => {
-  const mounted = { volumes: ["/srv/data:/data"] };
+describe("a job in an existing container", () => {
+  const viaDocker = { ...ON_HOST, viaDocker: true, accept: [] };
 
   it.each([
-    ["pg_dump -U app shop", {}],
-    ["redis-cli bgsave", {}],
-    ["curl -fsS http://localhost/cron", {}],
-    ["nginx -s reload", {}],
-    ["sh -c 'kill -HUP 1'", {}],
-    ["find /var/cache/app -delete", mounted],
-    ["tidy", { volumes: ["/scratch"] }],
-    ["tidy", { network_mode: "host" }],
-    ["tidy", { devices: ["/dev/sda"] }],
-    ["tidy", { volumes: ["/var/run/docker.sock:/var/run/docker.sock"] }],
-  ])("%s in a service with %j needs its container", (command, service) => {
-    const parts = { labels: { command }, service };
-    expect(outcomesOf(imported(parts))).toEqual([VIA_DOCKER]);
-    expect(outcomesOf(imported(parts, { ...ON_HOST, viaDocker: true }))).toEqual(["converted"]);
+    [{ labels: { command: "logrotate /etc/rotate.conf" } }, VIA_DOCKER],
+    [{ type: "job-run", labels: { container: "app" } }, VIA_DOCKER],
+    [{ type: "job-local" }, "--accept new-container"],
+    [{ type: "job-run", labels: { image: "a:1" } }, "converted"],
+  ])("%j without a choice: %s", (parts, outcome) => {
+    expect(outcomesOf(imported(parts, { accept: [] }))).toEqual([outcome]);
+    expect(outcomesOf(imported(parts))).toEqual(["converted"]);
   });
 
   it.each([
-    "pg_dump -h db shop -f /data/shop.sql",
-    "find /data/tmp -delete",
-    "php /var/www/cron.php",
-    "curl -fsS https://example.org/cron",
-  ])("%s runs in a new container", (command) => {
-    expect(outcomesOf(imported({ labels: { command }, service: mounted }))).toEqual(["converted"]);
+    { service: { volumes: ["/scratch"] } },
+    { service: { network_mode: "host" } },
+    { service: { devices: ["/dev/sda"] } },
+    { service: { volumes: ["/var/run/docker.sock:/var/run/docker.sock"] } },
+    { type: "job-local", labels: { command: "docker restart web" } },
+  ])("%j needs Docker, also if a new container is accepted", (parts) => {
+    expect(outcomesOf(imported(parts))).toEqual([VIA_DOCKER]);
+    expect(outcomesOf(imported(parts, viaDocker))).toEqual(["converted"]);
   });
 });
 

@@ -13,9 +13,9 @@ export const withFolders = (...paths: readonly string[]) => ({
 export const fromCrontab = (text: string, options: object = ON_HOST) =>
   importCrontab(text, { timeZone: "UTC", ...options });
 
-/** Imports a file of the project `shop`. */
+/** Imports a file of the project `shop`, whose jobs may have new containers. */
 export const fromCompose = (file: unknown, options: object = {}) =>
-  importCompose(file, { directory: "/srv/shop", ...options }).entries;
+  importCompose(file, { directory: "/srv/shop", accept: ["new-container"], ...options }).entries;
 
 export const fromCronJob = (parts: Parameters<typeof cronJob>[0], options: object = {}) =>
   importKubernetes([cronJob(parts)], options);

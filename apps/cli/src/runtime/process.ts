@@ -11,6 +11,7 @@ export async function runInProcess(
   const zones = systemZones();
   // The user's zone must be read before the process switches to UTC.
   const localZone = localZoneOf(zones, process.env);
+  const zoneVariable = process.env.TZ;
   // date-fns-tz is right for every instant only in a process that runs in UTC.
   process.env.TZ = "UTC";
 
@@ -21,6 +22,7 @@ export async function runInProcess(
     processId: process.pid,
     workingDirectory: process.cwd(),
     localZone,
+    zoneVariable,
     zones,
     terminal: terminalOf(process.stdout, process.stderr, process.env),
     fetch,

@@ -11,6 +11,8 @@ export interface Surroundings {
   readonly processId: number;
   readonly workingDirectory: string;
   readonly localZone: string;
+  /** The value of `TZ` before that switch, for the programs that a command starts. */
+  readonly zoneVariable?: string | undefined;
   readonly zones: ZoneSource;
   readonly terminal: Terminal;
   readonly fetch: typeof fetch;

@@ -20,17 +20,16 @@ services:
       ofelia.job-local.beat.command: date
       ofelia.job-run.fast.schedule: "@every 10s"
       ofelia.job-run.fast.image: busybox
-      ofelia.job-run.vars.schedule: "@daily"
-      ofelia.job-run.vars.image: app:${TAG:-latest}
   sync:
     image: acme/sync:1
     command: ["sync", "--once"]
-    environment: {KEY: a, FROM_SHELL: }
+    environment: {KEY: a}
     mem_limit: 512m
     networks: [backend]
   db:
     <<: *common
     image: postgres:17
+    shm_size: 1g
     environment:
       POSTGRES_DB: shop
     volumes: ["db:/var/lib/postgresql/data"]

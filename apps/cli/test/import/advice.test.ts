@@ -76,9 +76,7 @@ describe("the options that an import asks for are enough", () => {
     ["compose", "no project", compose({ top: { name: undefined } })],
     ["compose", "no zone", compose({ daemon: { volumes: ["/etc/localtime:/etc/localtime"] } })],
     ["compose", "no version", compose({ labels: { schedule: "0 4 * * *" } })],
-    ["compose", "variables", compose({ service: { image: `a:\${TAG:-2}`, environment: ["A"] } })],
     ["compose", "a local server", compose({ labels: { command: "pg_dump shop" } })],
-    ["compose", "a missing env_file", compose({ service: { env_file: "a.env" } })],
     ["compose", "a relative volume", compose({ service: { volumes: ["./data:/data"] } })],
     [
       "compose",
@@ -97,7 +95,7 @@ describe("the options that an import asks for are enough", () => {
     ],
     ["ofelia", "no zone or version", ini("run", "image = a:1")],
     ["ofelia", "an unknown container", ini("exec", "container = db")],
-    ["ofelia", "a local job", ini("local", "")],
+    ["ofelia --accept new-container", "a local job", ini("local", "")],
     ["ofelia", "a relative volume", ini("run", "image = a:1\nvolume = ./data:/data")],
     ["ofelia", "the volumes of a container", ini("run", "image = a:1\nvolumes-from = db")],
     ["ofelia", "a directory", ini("run", "image = a:1\ndir = /srv")],

@@ -24,7 +24,7 @@ function withFiles(files: Readonly<Record<string, string | object>>, command: st
 
 describe("mesh import compose", () => {
   const compose = (stdin: string, ...argv: string[]) =>
-    mesh(["import", "compose", "-", ...argv], { stdin });
+    mesh(["import", "compose", "-", "--accept", "new-container", ...argv], { stdin });
   /** A file with one job of Ofelia with these labels, and a service beside it. */
   const withLabels = (type: string, labels: Readonly<Record<string, string>>) => {
     const all = Object.entries(labels).map(([key, value]) => [`ofelia.${type}.it.${key}`, value]);
@@ -37,7 +37,7 @@ describe("mesh import compose", () => {
 
   it("takes the jobs with the images, settings and volumes of their services", async () => {
     const file = join(cases, "ofelia-compose.yaml");
-    const ran = await mesh(["import", "compose", file, "--env", "FROM_SHELL=b"]);
+    const ran = await mesh(["import", "compose", file, "--accept", "new-container"]);
     expect(ran.exitCode).toBe(3);
     expect(manifestsIn(ran.out)).toMatchObject([
       {
@@ -60,7 +60,7 @@ describe("mesh import compose", () => {
         jobTemplate: {
           image: "acme/sync:1",
           command: ["sync", "--once"],
-          environment: { KEY: "a", FROM_SHELL: "b" },
+          environment: { KEY: "a" },
           resources: { limits: { cpu: "none", memory: "512Mi" } },
         },
       },
@@ -69,33 +69,16 @@ describe("mesh import compose", () => {
     ]);
     for (const printed of [
       "srv-music: {path: /srv/music}",
-      "error: left out: job-run.vars, job-exec.dump; all else was imported",
-      "help: run the command again with --env TAG=latest --via-docker --on host=<name>",
+      "error: left out: job-exec.dump; all else was imported",
+      "help: run the command again with --via-docker --on host=<name>",
     ]) {
       expect(ran.err).toContain(printed);
     }
-    expect((await mesh(["import", "compose", file])).err).toContain("--env FROM_SHELL=<value>");
   });
 
   it("names the labels of Ofelia itself, which it does not import", async () => {
     const { err } = await mesh(["import", "compose", join(cases, "ofelia-compose.yaml")]);
     expect(err).toMatch(/to do: ofelia: not imported: ofelia.slack-webhook/);
-  });
-
-  it.each([
-    ["a value", "TAG=2", "A=b", "b"],
-    ["quotes and comments", '# the tag\nexport TAG="2" # pinned', "A='b # c'", "b # c"],
-    ["a mark and CRLF", "\ufeffTAG=2\r\n", "\ufeffA=b\r\n", "b"],
-    ["a variable in .env", `MAJOR=2\nTAG=\${MAJOR}`, "A=b", "b"],
-    ["a variable in the env_file", "TAG=2", `A=v\${TAG}`, "v2"],
-  ])("reads .env and an env_file beside the file, with %s", async (_, dotEnv, own, value) => {
-    const labels = { "ofelia.job-run.a.schedule": "@daily", "ofelia.job-run.a.container": "app" };
-    const app = { image: "app:$TAG", env_file: "conf/app.env" };
-    const services = { ofelia: { image: "mcuadros/ofelia", labels }, app };
-    const files = { "shop/c.yaml": { services }, "shop/.env": dotEnv, "shop/conf/app.env": own };
-    expect(manifestsIn((await withFiles(files, "compose shop/c.yaml")).out)).toMatchObject([
-      { jobTemplate: { image: "app:2", environment: { A: value } } },
-    ]);
   });
 
   it.each([

@@ -28,7 +28,8 @@ const documents = (manifests: object[]) =>
   manifests.map((one) => JSON.stringify(one)).join("\n---\n");
 
 async function imported(args: string, stdin = "") {
-  const ran = await mesh(["import", ...args.split(" "), "--tz", "UTC"], {
+  const choice = args.startsWith("compose") ? ["--accept", "new-container"] : [];
+  const ran = await mesh(["import", ...args.split(" "), ...choice, "--tz", "UTC"], {
     stdin,
     workingDirectory,
   });

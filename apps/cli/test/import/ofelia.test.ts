@@ -114,14 +114,16 @@ no-overlap = true
     const file = { name: "shop", services: { ofelia, db: { image: "db:1" } } };
     writeFileSync(join(folder.path, "c.yaml"), JSON.stringify(file));
     const job = '[job-exec "dump"]\nschedule = 0 0 3 * *\ncontainer = shop-db-1\ncommand = dump';
-    expect((await imported("ofelia --compose c.yaml", job)).manifests).toMatchObject([
+    expect(
+      (await imported("ofelia --compose c.yaml --accept new-container", job)).manifests,
+    ).toMatchObject([
       {
         schedule: "0 3 * * *",
         timezone: "Asia/Tokyo",
         jobTemplate: { image: "db:1", networks: ["shop-default"] },
       },
     ]);
-    const alone = "ofelia --image db:2 --tz UTC --ofelia-version 0.3";
+    const alone = "ofelia --image db:2 --tz UTC --ofelia-version 0.3 --accept new-container";
     expect(await imported(alone, job)).toMatchObject({ exitCode: 2, out: "" });
     expect((await imported(`${alone} --accept container`, job)).manifests).toMatchObject([
       { jobTemplate: { image: "db:2", entrypoint: [], command: ["dump"] } },

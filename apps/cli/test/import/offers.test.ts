@@ -90,7 +90,7 @@ describe("a compose file", () => {
     };
     mkdirSync(join(folder.path, "My Shop"), { recursive: true });
     writeFileSync(join(folder.path, "My Shop/c.yaml"), JSON.stringify({ services, ...top }));
-    return imported(["compose", "My Shop/c.yaml", ...flags]);
+    return imported(["compose", "My Shop/c.yaml", "--accept", "new-container", ...flags]);
   };
 
   it.each([

@@ -45,6 +45,15 @@ export const numbered = (name: string, index: number): string =>
 export const unnumbered = (name: string): string | undefined =>
   /^(.+-[0-9a-f]{8})(?:-\d{1,3})?$/.exec(name)?.[1];
 
+/** The digest that an imported name would end in, had its import selected no nodes. */
+export function digestWithoutNodes(name: string, placement: Placement | undefined): string {
+  // FNV-1a can be undone from its end, where the nodes are: 0x359c449b is its prime's inverse.
+  let hash = Number.parseInt(name.slice(-8), 16);
+  for (const character of [...`${JSON.stringify(selectedNodes(placement))}]`].reverse())
+    hash = Math.imul(hash, 0x359c449b) ^ (character.codePointAt(0) as number);
+  return digestOf("[]]", hash);
+}
+
 /** The constraints that select a machine, in a fixed order. */
 export function selectedNodes(placement: Placement = []): readonly string[] {
   const chosen = placement.filter(({ key }) => key !== ENGINE_LABEL);
@@ -81,8 +90,8 @@ export function plainName(text: string): string {
 }
 
 /** The 32-bit FNV-1a hash of the code points, in hexadecimal. */
-function digestOf(text: string): string {
-  let hash = 0x811c9dc5;
+function digestOf(text: string, start: number = 0x811c9dc5): string {
+  let hash = start;
   for (const character of text)
     hash = Math.imul(hash ^ (character.codePointAt(0) as number), 0x01000193);
   return (hash >>> 0).toString(16).padStart(8, "0");

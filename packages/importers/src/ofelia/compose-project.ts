@@ -3,8 +3,7 @@
 import { isPlainMap } from "@mesh/input";
 import type { Obstacle } from "../model/draft.ts";
 import { normalizePath } from "../model/paths.ts";
-import { flagOf, type Service, textOf, valueAt } from "./compose-values.ts";
-import { hasUnknown, type ReadVariables } from "./compose-variables.ts";
+import { flagOf, pairsOf, type Service, servicesOf, textOf, valueAt } from "./compose-values.ts";
 
 /** A Compose file, and where it is. */
 export interface Project {
@@ -13,7 +12,6 @@ export interface Project {
   readonly directory?: string | undefined;
   /** The prefix of its containers, volumes and networks. */
   readonly name: string | undefined;
-  readonly readVariables: ReadVariables;
 }
 
 export const UNKNOWN_PROJECT: Obstacle = {
@@ -21,6 +19,23 @@ export const UNKNOWN_PROJECT: Obstacle = {
   help: "import the file by its path, or give the name of its project",
   options: ["--env COMPOSE_PROJECT_NAME=<name>"],
 };
+
+/** What a file has that only Compose can resolve, if anything. */
+export function needOfCompose(file: unknown): string | undefined {
+  const services = [...servicesOf(file).values()];
+  // The output of `docker compose config` still lists label files and the variables that are unset.
+  const isOutput =
+    valueAt(file, "name") !== undefined &&
+    services.every(({ networks, network_mode, environment, labels }) => {
+      return (isPlainMap(networks) || network_mode) && ![environment, labels].some(Array.isArray);
+    });
+  const fields = ["env_file", "extends", ...(isOutput ? [] : ["label_file"])];
+  const values = services.flatMap(({ environment }) => [...pairsOf(environment).values()]);
+  const text = JSON.stringify(file ?? {}).replaceAll("$$", "");
+  if (/\$[{A-Za-z_]/.test(text) || (!isOutput && values.includes(undefined))) return "variables";
+  if (valueAt(file, "include") !== undefined) return "include";
+  return fields.find((field) => services.some((service) => field in service));
+}
 
 /** The name that Compose gives the project, unless a variable does. */
 export function projectName(file: unknown, directory: string | undefined): string | undefined {
@@ -39,8 +54,6 @@ export function hostPathOf(
 ): string | undefined {
   const { file, directory } = project;
   if (source.startsWith("/")) return normalizePath(source);
-  // The path is never used: its variable leaves the job out.
-  if (hasUnknown(source)) return source;
   if (/^\.|^\w[^:]*\//.test(source))
     return isCompose && directory ? normalizePath(`${directory}/${source}`) : undefined;
   if (!/^\w[\w.-]*$/.test(source)) return undefined;

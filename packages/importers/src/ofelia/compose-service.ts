@@ -4,8 +4,7 @@ import type { Work } from "../model/draft.ts";
 import { UNRESERVED } from "../model/templates.ts";
 import { quoteWord } from "../shell/words.ts";
 import { definitionOf, engineName, UNKNOWN_PROJECT } from "./compose-project.ts";
-import { flagOf, otherFields, pairsOf, type Service, textOf, valueAt } from "./compose-values.ts";
-import { hasUnknown } from "./compose-variables.ts";
+import { otherFields, pairsOf, type Service, textOf, valueAt } from "./compose-values.ts";
 import { type ContainerContext, takeVolumes } from "./compose-volumes.ts";
 
 /** Where a service can give each amount, by precedence. */
@@ -24,7 +23,6 @@ const CARRIED = [
   "build",
   "command",
   "entrypoint",
-  "env_file",
   "environment",
   "image",
   "network_mode",
@@ -48,6 +46,7 @@ const IRRELEVANT = [
   "expose",
   "healthcheck",
   "init",
+  "label_file",
   "labels",
   "logging",
   "ports",
@@ -98,10 +97,7 @@ export function takeService(name: string, service: Service, context: ContainerCo
     template: {
       image: isBuilt ? `${project.name}-${name}` : String(service.image),
       ...(imagePullPolicy && { imagePullPolicy }),
-      environment: {
-        ...readEnvFiles(service.env_file, context),
-        ...takeVariables(service.environment, context),
-      },
+      environment: variablesOf(service.environment),
       resources: resourcesOf(service),
       ...(secrets.length > 0 && { secrets }),
       ...claims,
@@ -112,23 +108,10 @@ export function takeService(name: string, service: Service, context: ContainerCo
   };
 }
 
-/** The variables of a list or a map. One without a value had that of the shell, or of `.env`. */
-export function takeVariables(value: unknown, context: ContainerContext): Record<string, string> {
-  const pairs = [...pairsOf(value)].map(([name, text]) => [name, text ?? context.variable(name)]);
-  return Object.fromEntries(pairs);
-}
-
-function readEnvFiles(listed: unknown, context: ContainerContext): Record<string, string> {
-  const files = [listed ?? []].flat().map((file) => {
-    const path = String(isPlainMap(file) ? file.path : file);
-    const variables = context.project.readVariables(path);
-    if (variables === undefined && flagOf(valueAt(file, "required")) !== false) {
-      const message = `its env_file ${path} is not beside the imported file`;
-      context.needsDocker({ message, help: "import docker compose config", accept: "env_file" });
-    }
-    return variables;
-  });
-  return Object.assign({}, ...files);
+/** The variables of a list or a map. Docker does not set one that has no value. */
+export function variablesOf(value: unknown): Record<string, string> {
+  const pairs = [...pairsOf(value)];
+  return Object.fromEntries(pairs.filter((one): one is [string, string] => one[1] !== undefined));
 }
 
 function takeSecrets(listed: unknown, { draft, needsDocker }: ContainerContext) {
@@ -166,8 +149,7 @@ function takeNetworks(service: Service, context: ContainerContext): readonly str
 /** A network by the engine's name for it. */
 export function takeEngineNetwork(name: string | undefined, context: ContainerContext): string[] {
   if (!name || name === "bridge" || name === "default") return [];
-  if (/^[a-z0-9][\w.-]*$/i.test(name) ? !/^(?:host|none)$/.test(name) : hasUnknown(name))
-    return [name];
+  if (/^[a-z0-9][\w.-]*$/i.test(name) && !/^(?:host|none)$/.test(name)) return [name];
   context.needsDocker({ message: `a Job cannot have the network ${name}`, accept: "network" });
   return [];
 }

@@ -4,6 +4,13 @@ import { splitWords } from "../shell/words.ts";
 /** A service of a compose file, as it was read. */
 export type Service = Readonly<Record<string, unknown>>;
 
+export function servicesOf(file: unknown): ReadonlyMap<string, Service> {
+  const found = isPlainMap(file) && isPlainMap(file.services) ? file.services : {};
+  return new Map(
+    Object.entries(found).filter((one): one is [string, Service] => isPlainMap(one[1])),
+  );
+}
+
 /** The strings of a map, or a list of `name=value`, as compose allows for labels and variables. */
 export function pairsOf(value: unknown): ReadonlyMap<string, string | undefined> {
   const pairs = isPlainMap(value)
@@ -59,6 +66,8 @@ export function otherFields(value: unknown, known: readonly string[], prefix = "
     const path = prefix + key;
     if (known.includes(path) || key.startsWith("x-")) return [];
     const inner = valueAt(value, key);
+    // `docker compose config` adds empty maps, such as `deploy.placement`.
+    if (isPlainMap(inner) && Object.keys(inner).length === 0) return [];
     const isPartlyKnown = isPlainMap(inner) && known.some((one) => one.startsWith(`${path}.`));
     return isPartlyKnown ? otherFields(inner, known, `${path}.`) : [path];
   });

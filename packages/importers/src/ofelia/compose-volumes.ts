@@ -11,8 +11,6 @@ import { flagOf, otherFields, textOf } from "./compose-values.ts";
 export interface ContainerContext extends Pick<ImportOptions, "volumes"> {
   readonly project: Project;
   readonly draft: Draft;
-  /** The value that Compose has for a variable. */
-  readonly variable: (name: string) => string;
   /** Leaves the job out for something that only Docker itself can give it. */
   readonly needsDocker: (obstacle: Obstacle) => void;
 }

@@ -1,14 +1,11 @@
 // One job of Ofelia: whether and when it ran, and what.
 import { admitTimeZone } from "@mesh/cron";
-import { hideSecrets } from "@mesh/input";
-import { splitEnvironment } from "../finish/secrets.ts";
 import { createDraft, type Draft, type Obstacle, type Work } from "../model/draft.ts";
 import type { ImportOptions } from "../model/entry.ts";
 import { importedName, numbered, repositoryOf } from "../model/names.ts";
 import { NEVER_LATE } from "../model/templates.ts";
 import type { Project } from "./compose-project.ts";
-import { flagOf, pairsOf, wordsOf } from "./compose-values.ts";
-import { asWritten, hasUnknown, type Interpolated } from "./compose-variables.ts";
+import { flagOf, wordsOf } from "./compose-values.ts";
 import { needsNoZone, readOfeliaSchedule } from "./schedule.ts";
 import {
   doubtsAboutLabels,
@@ -23,7 +20,7 @@ import { canUseDocker, dockerWork } from "./via-docker.ts";
 import { containerWork } from "./work.ts";
 
 /** The options, and all that the files say. */
-export interface Source extends ImportOptions, Interpolated {
+export interface Source extends ImportOptions {
   readonly services: Services;
   readonly daemons: readonly string[];
   readonly jobs: readonly OfeliaJob[];
@@ -38,15 +35,23 @@ const TYPES = ["job-exec", "job-run", "job-local", "job-service-run"];
 const HANDLED = ["schedule", "no-overlap", "delete", "tty", "history-limit"];
 const NOTIFICATION = /^(?:slack|smtp|email|mail|save|webhooks?)(?:-|$)/;
 
+const LOSES_STATE: Obstacle = {
+  message:
+    "it ran in an existing container; a new one for each run lacks the processes of that one, " +
+    "and keeps no file outside its mounts",
+  accept: "new-container",
+};
+
+const ranInExistingContainer = ({ type, labels }: OfeliaJob): boolean =>
+  type === "job-exec" || type === "job-local" || !labels.has("image");
+
 export function draftOf(job: OfeliaJob, source: Source): Draft {
   const { type, name, holder, labels, section } = job;
-  const place = asWritten(`${type}.${name}${hasNamesake(job, source) ? ` of ${holder}` : ""}`);
+  const place = `${type}.${name}${hasNamesake(job, source) ? ` of ${holder}` : ""}`;
   const original = [...labels].map(
-    ([key, text]) => `${key}: ${/webhook/.test(key) ? "***" : asWritten(text)}`,
+    ([key, text]) => `${key}: ${/webhook/.test(key) ? "***" : text}`,
   );
   const draft = createDraft({ place, original, code: "import.ofelia" }, source);
-  const { leaveOut } = draft;
-  draft.leaveOut = (obstacle) => leaveOut({ ...obstacle, message: asWritten(obstacle.message) });
   draft.notes.push(...(section?.notes ?? []));
   if (!TYPES.includes(type)) {
     draft.leaveOut({ message: `${type} cannot be imported`, help: `use ${TYPES.join(", ")}` });
@@ -57,7 +62,6 @@ export function draftOf(job: OfeliaJob, source: Source): Draft {
   } else {
     draft.work = workOf(job, source, draft);
     addSchedule(job, source, draft);
-    checkVariables(job, source, draft);
   }
   return draft;
 }
@@ -78,6 +82,9 @@ function workOf(job: OfeliaJob, source: Source, draft: Draft): Work | undefined 
   };
   const context = { ...source, draft, take, needsDocker };
   const isDirect = source.viaDocker && canUseDocker(job);
+  if (!isDirect && ranInExistingContainer(job)) needsDocker(LOSES_STATE);
+  if (!isDirect && job.type === "job-local" && canUseDocker(job))
+    needsDocker({ message: "it calls docker, and a container has no socket", accept: "docker" });
   const work = isDirect ? dockerWork(job, context) : containerWork(job, context);
   if (work === undefined) return undefined;
   for (const label of [...job.labels.keys()].filter((one) => !used.has(one))) {
@@ -92,19 +99,14 @@ function workOf(job: OfeliaJob, source: Source, draft: Draft): Work | undefined 
 function addSchedule(job: OfeliaJob, source: Source, draft: Draft): void {
   const { zone, firstField, services, daemons } = source;
   const [text = "", overlap] = [job.labels.get("schedule")?.trim(), job.labels.get("no-overlap")];
-  // An unknown schedule leaves the job out, but its other obstacles must be found in this run too.
-  const schedule = readOfeliaSchedule(
-    hasUnknown(text) ? "@daily" : text,
-    zone.timeZone,
-    firstField,
-  );
+  const schedule = readOfeliaSchedule(text, zone.timeZone, firstField);
   const { timeZone = admitTimeZone(zone.timeZone).ok ? zone.timeZone : "UTC" } = schedule;
   if (schedule.obstacle) draft.leaveOut(schedule.obstacle);
-  const isUnknown = !hasUnknown(zone.timeZone) && !admitTimeZone(zone.timeZone).ok;
+  const isUnknown = !admitTimeZone(zone.timeZone).ok;
   const doubt = isUnknown ? `Ofelia's TZ ${zone.timeZone} is not a known time zone` : zone.doubt;
   if (doubt !== undefined && !needsNoZone(text))
     draft.leaveOut({ message: doubt, help: "give its time zone", options: ["--tz <zone>"] });
-  if (overlap && !hasUnknown(overlap) && flagOf(overlap) === undefined)
+  if (overlap && flagOf(overlap) === undefined)
     draft.leaveOut({ message: `no-overlap is ${overlap}`, help: "write true or false" });
   const service = services.get(job.holder);
   const disabled = service && whyDisabled(service, daemons.includes(job.holder));
@@ -130,21 +132,6 @@ function checkRunning({ holder }: OfeliaJob, { services, daemons }: Source, draf
   if (services.get(holder)?.profiles === undefined) return;
   const message = `it ran only if ${holder} was started with one of its profiles`;
   draft.leaveOut({ message, accept: "profiles" });
-}
-
-/** Leaves out a job for each unknown variable that it uses, unless that becomes a secret. */
-function checkVariables(job: OfeliaJob, source: Source, draft: Draft): void {
-  const { name, holder, labels } = job;
-  const { template, ...needs } = draft.work ?? { template: { image: "" } };
-  const { command = [], ...rest } = splitEnvironment(template).template;
-  const schedule = labels.get("schedule") ?? "";
-  const used = [
-    [name, schedule, labels.get("no-overlap"), labels.get("container"), labels.get("pull")],
-    pairsOf(source.services.get(holder)?.labels).get("ofelia.enabled"),
-    needsNoZone(schedule) || source.zone.timeZone,
-    [needs, rest, hideSecrets(command.join(" "), "script")],
-  ];
-  source.unknownIn(used).forEach(draft.leaveOut);
 }
 
 /** A job's name is unique only in its project, so the digest has that, or else its container. */

@@ -24,7 +24,6 @@ export interface OtherSection {
 }
 
 export const NOTIFY = "to be notified of failures, see docs/fleet/alerts.md";
-export const RESOLVE = "import the output of docker compose config";
 
 const JOB_LABEL = /^ofelia\.(job-[a-z-]+)\.([^.]+)\.(.+)$/;
 
@@ -65,8 +64,7 @@ export function zoneOf(daemons: readonly Service[]): { timeZone: string; doubt?:
   if (named) return { timeZone };
   if (mountsOf(daemon.volumes).some(isZoneMount)) return assumed("Ofelia used its host's zone");
   if (variables.has("TZ")) return assumed("Ofelia's TZ has no value in this file");
-  const field = ["env_file", "extends", "build"].find((key) => key in daemon);
-  return field === undefined ? { timeZone } : assumed(`Ofelia's ${field} may set TZ`);
+  return "build" in daemon ? assumed("Ofelia's build may set TZ") : { timeZone };
 }
 
 /** What the first of five fields is. It was the second before Ofelia 0.4. */
@@ -111,9 +109,7 @@ export function otherOf(name: string, service: Service, isDaemon: boolean): Othe
     ...labels.filter((key) => /job/i.test(key)),
     ...swarm.filter((key) => key.startsWith("ofelia.job")).map((key) => `deploy.labels.${key}`),
   ];
-  const obstacles: Obstacle[] = ["extends", "label_file"]
-    .filter((field) => field in service)
-    .map((field) => ({ message: `${field} may add jobs`, help: RESOLVE, accept: field }));
+  const obstacles: Obstacle[] = [];
   if (stray.length > 0) {
     const help = "write them under labels, as ofelia.TYPE.NAME.SETTING";
     obstacles.push({ message: `these define no job: ${stray.join(", ")}`, help, accept: "labels" });

@@ -3,7 +3,7 @@
 import type { Work } from "../model/draft.ts";
 import { placementOf, UNRESERVED, UNUSED_IMAGE } from "../model/templates.ts";
 import { containerName, UNKNOWN_PROJECT } from "./compose-project.ts";
-import { takeVariables } from "./compose-service.ts";
+import { variablesOf } from "./compose-service.ts";
 import { flagOf, jsonOr, wordsOf } from "./compose-values.ts";
 import { findService, isFork, type OfeliaJob } from "./setup.ts";
 import type { WorkContext } from "./work.ts";
@@ -21,7 +21,7 @@ export function dockerWork(job: OfeliaJob, context: WorkContext): Work {
     const message = "--via-docker needs the raw-exec node of Ofelia's machine";
     draft.leaveOut({ message, help: "select it", options: ["--on host=<name>"] });
   }
-  const environment = takeVariables(jsonOr(take("environment")), context);
+  const environment = variablesOf(jsonOr(take("environment")));
   const words = wordsOf(take("command")) ?? [];
   // Docker takes the values from its own environment, so that secrets stay out of its arguments.
   const variables = Object.keys(environment).flatMap((name) => ["--env", name]);

@@ -1,15 +1,12 @@
 // What an Ofelia job runs, as a container of its own.
 import type { JobTemplate } from "@mesh/declaration";
-import { hideSecrets, isPathWithin } from "@mesh/input";
-import { type Obstacle, userOf, userWithIds, type Work } from "../model/draft.ts";
+import { userOf, userWithIds, type Work } from "../model/draft.ts";
 import type { ImportOptions } from "../model/entry.ts";
 import { isSystemPath } from "../model/paths.ts";
 import { placementOf, UNRESERVED } from "../model/templates.ts";
-import { dataPaths, usesLocalServer } from "../shell/needs.ts";
-import { programsOf } from "../shell/programs.ts";
-import { commandText, quoteWord } from "../shell/words.ts";
-import { takeEngineNetwork, takeService, takeVariables } from "./compose-service.ts";
-import { flagOf, jsonOr, type Service, textOf, wordsOf } from "./compose-values.ts";
+import { quoteWord } from "../shell/words.ts";
+import { takeEngineNetwork, takeService, variablesOf } from "./compose-service.ts";
+import { flagOf, jsonOr, textOf, wordsOf } from "./compose-values.ts";
 import { type ContainerContext, takeVolumes } from "./compose-volumes.ts";
 import { findService, isFork, type OfeliaJob, type Services } from "./setup.ts";
 
@@ -34,10 +31,7 @@ export function containerWork(job: OfeliaJob, context: WorkContext): Work | unde
   }
   const own = (label: string) => (startsContainer(job) ? undefined : take(label));
   const [command, directory] = [wordsOf(own("command")), take("dir") ?? take("working-dir")];
-  const environment = {
-    ...base.template.environment,
-    ...takeVariables(jsonOr(own("environment")), context),
-  };
+  const environment = { ...base.template.environment, ...variablesOf(jsonOr(own("environment"))) };
   const template = {
     ...base.template,
     ...(command && { command }),
@@ -46,7 +40,6 @@ export function containerWork(job: OfeliaJob, context: WorkContext): Work | unde
   };
   const preparation = directory ? [`cd ${quoteWord(directory)}`] : (base.preparation ?? []);
   const work = { ...base, template, preparation };
-  if (job.type !== "job-run" && job.type !== "job-service-run") checkSharing(work, context);
   return { ...work, user: accountOf(work, job, context) };
 }
 
@@ -56,8 +49,8 @@ const startsContainer = ({ type, labels }: OfeliaJob): boolean =>
 
 function baseOf(job: OfeliaJob, context: WorkContext): Work | undefined {
   const { type, labels, holder } = job;
-  const { take, services, daemons, image, draft } = context;
-  if (type === "job-local") return localWork(services.get(daemons[0] ?? ""), context);
+  const { take, services, image } = context;
+  if (type === "job-local") return localWork(context);
   if (type !== "job-exec" && labels.has("image")) return newContainer(context);
   const wanted = take("container") ?? holder;
   const [name, service] = findService(services, wanted) ?? [];
@@ -72,7 +65,6 @@ function baseOf(job: OfeliaJob, context: WorkContext): Work | undefined {
     return image ? { template: { image, ...start, resources: UNRESERVED } } : undefined;
   }
   const work = takeService(name, service, context);
-  if (start) draft.notes.push(`it ran inside ${name}; here it has a new container of that image`);
   const own = start ?? commandLine(service.entrypoint, service.command);
   const built = service.image === undefined &&
     image && { image, imagePullPolicy: "IfNotPresent" as const };
@@ -85,8 +77,9 @@ function baseOf(job: OfeliaJob, context: WorkContext): Work | undefined {
 }
 
 /** A local job ran in Ofelia's container, whose socket and configuration were for Ofelia. */
-function localWork(daemon: Service | undefined, context: WorkContext): Work | undefined {
-  const { daemons, draft, image } = context;
+function localWork(context: WorkContext): Work | undefined {
+  const { services, daemons, draft, image } = context;
+  const daemon = services.get(daemons[0] ?? "");
   const service = daemon && { ...daemon, ...(image && { image }) };
   const bare: Work | undefined = image ? { template: { image } } : undefined;
   const work = service ? takeService(daemons[0] ?? "", service, context) : bare;
@@ -99,7 +92,6 @@ function localWork(daemon: Service | undefined, context: WorkContext): Work | un
   const mounts = (work.mounts ?? []).filter(
     ({ target }) => !isSystemPath(target) && !/\.ini$|^\/etc\/ofelia/.test(target),
   );
-  draft.notes.push("it ran where Ofelia did; here it has a new container");
   return { ...work, template: { resources: UNRESERVED, ...work.template, entrypoint: [] }, mounts };
 }
 
@@ -133,23 +125,6 @@ function commandLine(entrypoint: unknown, args: unknown): Partial<JobTemplate> {
     ...(isReplaced && { entrypoint: words[0] === "" ? [] : words }),
     ...(command.length > 0 && { command }),
   };
-}
-
-/** Leaves out a job that used what only its running container has. */
-function checkSharing({ template, mounts = [] }: Work, { needsDocker }: WorkContext): void {
-  const { command = [], volumeClaims = [], environment = {} } = template;
-  const text = hideSecrets(commandText(command), "script");
-  const obstacles: Obstacle[] = dataPaths(text)
-    .filter((path) => ![...mounts, ...volumeClaims].some((one) => isPathWithin(path, one.target)))
-    .map((path) => {
-      return { message: `${path} is no mount, so a new container lacks its data`, accept: path };
-    });
-  if (/\bdocker\b/.test(programsOf(text).join(" ")) || usesLocalServer(text, environment)) {
-    const message =
-      "it talks to a server in its container, or to Docker, and a new one has neither";
-    obstacles.push({ message, accept: "localhost" });
-  }
-  obstacles.forEach(needsDocker);
 }
 
 /** The user matters to the host's files, and wherever the source names one. */

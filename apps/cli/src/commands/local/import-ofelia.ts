@@ -1,13 +1,9 @@
-import { readFileSync, statSync } from "node:fs";
-import { dirname, resolve } from "node:path";
-import { parseEnv } from "node:util";
-import { decodeText } from "@mesh/text";
+import type { ImportOptions } from "@mesh/importers";
 import type { Command } from "commander";
 import { badInput } from "../../errors/command-error.ts";
 import type { ImportFlags } from "../../import/options.ts";
-import { nameOfGiven } from "../../input/text-files.ts";
 import { examples } from "../../output/help.ts";
-import { contextOf } from "../../runtime/command-context.ts";
+import { type Context, contextOf } from "../../runtime/command-context.ts";
 import type { Surroundings } from "../../runtime/surroundings.ts";
 import { load, readSource, withVolumes, withWork } from "./import-common.ts";
 
@@ -20,10 +16,12 @@ export function addCompose(group: Command, surroundings: Surroundings): void {
       const context = contextOf(command, surroundings);
       const { checkMentioned, importCompose, reportImport } = await load();
       const options = await ofeliaOptionsOf(flags, surroundings);
-      const { text, compose, ...location } = await readCompose(file, surroundings);
-      checkMentioned(options, text);
-      const imported = importCompose(compose, { ...options, ...location });
-      await reportImport(context, flags, { ...imported, file, text, before: "OFELIA START" });
+      const project = await readCompose(file, "compose -", options, context);
+      checkMentioned(options, JSON.stringify(project.compose ?? {}));
+      const imported = project.convert((compose, own) =>
+        importCompose(compose, { ...options, ...own }),
+      );
+      await reportImport(context, flags, { ...imported, file, text: "", before: "OFELIA START" });
     });
 }
 
@@ -35,45 +33,34 @@ export function addOfelia(group: Command, surroundings: Surroundings): void {
     .addHelpText("after", ofeliaExamples)
     .action(async (file: string, flags: ImportFlags, command: Command) => {
       const context = contextOf(command, surroundings);
-      const { checkMentioned, importOfelia, reportImport } = await load();
+      const { checkMentioned, importOfelia, quoteWord, reportImport } = await load();
       if (file === "-" && flags.compose === "-") {
         throw badInput("usage.file", "only one file can be standard input", "name the INI file");
       }
       const options = await ofeliaOptionsOf(flags, surroundings);
       const text = await readSource(file, "ofelia", surroundings);
-      const beside = flags.compose ? await readCompose(flags.compose, surroundings) : undefined;
-      checkMentioned(options, `${text}\n${beside?.text}`);
-      const imported = importOfelia(text, beside?.compose, { ...options, ...beside });
+      const piped = `ofelia ${file === "-" ? "<file>" : quoteWord(file)} --compose -`;
+      const project = flags.compose
+        ? await readCompose(flags.compose, piped, options, context)
+        : undefined;
+      checkMentioned(options, `${text}\n${JSON.stringify(project?.compose)}`);
+      const imported =
+        project?.convert((compose, own) => importOfelia(text, compose, { ...options, ...own })) ??
+        importOfelia(text, undefined, options);
       await reportImport(context, flags, { ...imported, file, text, before: "OFELIA START" });
     });
 }
 
-async function readCompose(file: string, surroundings: Surroundings) {
-  const { readYaml } = await load();
-  const text = await readSource(file, "compose", surroundings);
-  const [compose, second] = readYaml(text, file).filter((document) => document !== null);
-  if (second !== undefined) {
-    const help = "merge them: docker compose config | mesh import compose -";
-    throw badInput("import.yaml", `${nameOfGiven(file)} has several documents`, help);
-  }
-  const directory =
-    file === "-" ? undefined : dirname(resolve(surroundings.workingDirectory, file));
-  const readVariables = (name: string): Record<string, string> | undefined => {
-    const path = directory && resolve(directory, name);
-    if (path === undefined || !statSync(path, { throwIfNoEntry: false })?.isFile())
-      return undefined;
-    const content = decodeText(readFileSync(path), path, (...words) =>
-      badInput("usage.encoding", ...words),
-    );
-    return parseEnv(content) as Record<string, string>;
-  };
-  return { text, compose, directory, readVariables };
+async function readCompose(file: string, piped: string, options: ImportOptions, context: Context) {
+  const { readProject } = await import("../../import/compose-project.ts");
+  const text = await readSource(file, "compose", context.surroundings);
+  return readProject({ file, text, piped, given: options.variables }, context);
 }
 
 const composeExamples = examples(
-  "mesh import compose compose.yaml > jobs.yaml",
-  "docker compose config | mesh import compose -   # with all variables filled in",
-  "mesh import compose compose.yaml --via-docker --on host=web-1",
+  "mesh import compose compose.yaml --via-docker --on host=web-1 > jobs.yaml",
+  "mesh import compose compose.yaml --accept new-container",
+  "docker compose --profile '*' config | mesh import compose -",
 );
 
 const ofeliaExamples = examples(
