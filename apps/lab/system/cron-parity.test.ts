@@ -234,12 +234,6 @@ onEngine("imported crontab lines", () => {
     await expect.poll(() => effects(cronHome), { timeout: 180_000 }).toEqual(underMesh);
     expect(underMesh.environment).toMatch(/^LANG=C.UTF-8$.*^TZ=Asia\/Tokyo$/ms);
     expect(underMesh.mask).toMatch(/^00[02]7$/m);
-
-    // The namespace's account has no home, so a line that needs one fails before its work.
-    const homeless = await importLines("0 0 29 2 * date >kept\n", `--no-system ${ON_HOST}`);
-    const { code, stdout } = await trigger(homeless.names[0]);
-    expect(code).not.toBe(0);
-    expect(stdout).toMatch(/depends on its user: import it with --user/);
   });
 
   it("have the output, exit code and surviving processes that they have under cron", async () => {

@@ -163,7 +163,7 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
     await untilReady("web-2-joe", true);
     const work = `id -un >>/tmp/draft; ${untilExists("/tmp/go")}; mv /tmp/draft /home/joe/report`;
     await web1.write("/root/crontab", `0 3 29 2 * ${work}\n`);
-    await operate("mesh import crontab crontab --on host=web-2 >report.yaml");
+    await operate("mesh import crontab crontab --on host=web-2 --agent-user >report.yaml");
     const name = /^name: (.+)$/m.exec(await operate("cat report.yaml"))?.[1];
     await operate(`mesh apply -f report.yaml; mesh trigger ${name} --id a`);
     await eventually("the Job's start", () => web2.run("test -s /tmp/draft"), { everyMs: 500 });

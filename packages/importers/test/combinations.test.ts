@@ -1,12 +1,12 @@
 import { execFileSync } from "node:child_process";
 import type { CronJobManifest } from "@mesh/declaration";
 import { expect, it } from "vitest";
-import { importCompose, importCrontab, importKubernetes, withStoredNames } from "../src/index.ts";
-import { composeFile, cronJob, manifestsOf } from "./sources.ts";
+import { importCompose, importKubernetes, withStoredNames } from "../src/index.ts";
+import { composeFile, cronJob, fromCrontab, manifestsOf } from "./sources.ts";
 
 const on = (key: string, value: string) => [{ key, operator: "equals", value } as const];
 const lines = (text: string, options: object = { placement: on("host", "a") }) =>
-  manifestsOf(importCrontab(text, { timeZone: "UTC", ...options })) as CronJobManifest[];
+  manifestsOf(fromCrontab(text, options)) as CronJobManifest[];
 
 it("an emptyDir is not emptied if another volume is mounted in it", () => {
   const volumes = [{ name: "a" }, { name: "b", persistentVolumeClaim: { claimName: "data" } }];

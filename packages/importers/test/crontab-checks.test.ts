@@ -9,7 +9,8 @@ const outcomeOf = (...given: Parameters<typeof line>) => outcomesOf(line(...give
 const entrypointOf = (...given: Parameters<typeof line>) =>
   templatesOf(line(...given))[0]?.entrypoint?.join(" ");
 
-const HOME = "--env HOME=/home/<user> --folder /home/<user>";
+const whose = (folder: string) => `<--accept|--folder> ${folder}`;
+const HOME = `--env HOME=/home/<user> ${whose("/home/<user>")}`;
 
 /** Lines that only their host can run as they are, by what an import into an image asks for. */
 const NEED_HOST = {
@@ -48,10 +49,10 @@ const NEED_HOST = {
     "curl -sO https://example.org/a",
     "/srv/a >b; cd /srv/c",
   ],
-  "--folder /tmp/b": ["/srv/a -o/tmp/b"],
-  "--folder /etc": ["/srv/a /srv/../etc", "tar czf /srv/a.tgz /srv/../etc"],
-  "--folder /var/log": ["/srv/a >/var/log/a.log 2>&1 && /srv/b &>/dev/null"],
-  "--folder /photos": ["cd /srv && tar czf a.tgz ../photos"],
+  [whose("/tmp/b")]: ["/srv/a -o/tmp/b"],
+  [whose("/etc")]: ["/srv/a /srv/../etc", "tar czf /srv/a.tgz /srv/../etc"],
+  [whose("/var/log")]: ["/srv/a >/var/log/a.log 2>&1 && /srv/b &>/dev/null"],
+  [whose("/photos")]: ["cd /srv && tar czf a.tgz ../photos"],
   "--accept /": ["tar czf /srv/a.tgz -C / etc"],
 };
 
@@ -64,10 +65,10 @@ describe("a line that needs its machine", () => {
   });
 
   it.each([
-    ["tar czf /srv/a.tgz $SRC", "SRC=/etc", "--folder /etc"],
-    [`echo data >\${DEST}/out`, "DEST=/tmp", "--folder /tmp"],
+    ["tar czf /srv/a.tgz $SRC", "SRC=/etc", whose("/etc")],
+    [`echo data >\${DEST}/out`, "DEST=/tmp", whose("/tmp")],
     ["tar czf $DEST/a.tgz /srv/b", "DEST=/srv", "converted"],
-    ["tar czf a.tgz b", "HOME=/home/joe", "--folder /home/joe"],
+    ["tar czf a.tgz b", "HOME=/home/joe", whose("/home/joe")],
     ["tar czf a.tgz b", "HOME=/srv", "converted"],
   ])("%s after %s in an image: %s", (command, settings, outcome) => {
     expect(outcomeOf(command, inImage, settings)).toBe(outcome);
@@ -77,8 +78,8 @@ describe("a line that needs its machine", () => {
     ["pkill a", { accept: ["host"] }, "converted"],
     ["pkill a", { accept: ["guard"] }, "--accept host"],
     ["/srv/a /var/cache/a", { accept: ["/var/cache"] }, "converted"],
-    ["/srv/a /var/cache2", { accept: ["/var/cache"] }, "--folder /var/cache2"],
-    ["./a", { user: "root" }, "--env HOME=/root --folder /root"],
+    ["/srv/a /var/cache2", { accept: ["/var/cache"] }, whose("/var/cache2")],
+    ["./a", { user: "root" }, `--env HOME=/root ${whose("/root")}`],
     ["./a", { cron: "supercronic" }, "converted"],
   ])("%s with %j in an image: %s", (command, options, outcome) => {
     expect(outcomeOf(command, { ...inImage, ...options })).toBe(outcome);
@@ -123,29 +124,6 @@ describe("a line that runs anywhere", () => {
     for (const options of [ON_HOST, inImage])
       expect(templatesOf(line(command, options))).toMatchObject([{ waitForBackground: true }]);
   });
-});
-
-describe("a line on its host", () => {
-  const GIVES_UP = "the line depends on its user";
-
-  it.each([
-    "/a /srv/$LOGNAME",
-    "/a $(whoami)",
-    "/a $USER",
-    "tar czf a.tgz /etc",
-    "/a ~/b",
-    "if [ -x /a ]; then /a; fi",
-  ])("%s stops under an account without a name, unless its user is given", (command) => {
-    expect(entrypointOf(command, ON_HOST)).toContain(GIVES_UP);
-    expect(entrypointOf(command, { ...ON_HOST, user: "joe" })).not.toContain(GIVES_UP);
-  });
-
-  it.each(["cd /srv && ./a >log", "find /srv -name '*.gz' -delete", "echo hello"])(
-    "%s runs under any account",
-    (command) => {
-      expect(entrypointOf(command, ON_HOST)).not.toContain(GIVES_UP);
-    },
-  );
 });
 
 describe("a line in an image", () => {

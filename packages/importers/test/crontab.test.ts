@@ -7,8 +7,8 @@ import {
   ON_HOST,
   outcomesOf,
   outputOf,
-  reportOf,
   templatesOf,
+  withFolders,
 } from "./sources.ts";
 
 const unreserved = { cpu: "1m", memory: "1Mi", limits: { cpu: "none", memory: "none" } };
@@ -114,8 +114,16 @@ describe("a crontab of one user", () => {
     expect(templatesOf(entries)).toMatchObject([{ user: Object.keys(users)[0] }]);
   });
 
-  it("has a note if its user is not known", () => {
-    expect(line("/a")).toMatchObject([{ faults: [], notes: [expect.stringContaining("--user")] }]);
+  it.each(["/a", "echo hello", "[ -d /usr ] && echo checked; date"])(
+    "asks whose line %s is, whatever it runs",
+    (command) => {
+      expect(outcomesOf(line(command, { agentUser: false }))).toEqual(["--user <name>"]);
+    },
+  );
+
+  it("runs a line for the agent's user without asking for an offer", () => {
+    const entries = line("[ -d /usr ] && echo checked; true");
+    expect([outputOf(entries), offersOf(entries).users]).toEqual(["checked\n", {}]);
   });
 });
 
@@ -159,10 +167,19 @@ describe("the program that ran a crontab", () => {
     expect(manifestsOf(entries)).toMatchObject([{ timezone }]);
   });
 
-  it("is taken for cronie below CRON_TZ, with a note", () => {
-    expect(reportOf(fromCrontab("CRON_TZ=Asia/Tokyo\n0 9 * * * a"))).toContain(
-      "Debian's cron ignores it",
-    );
+  it("is asked for below CRON_TZ", () => {
+    const entries = fromCrontab("0 8 * * * a\nCRON_TZ=Asia/Tokyo\n0 9 * * * a");
+    expect(outcomesOf(entries)).toEqual(["converted", "skipped", ASKS]);
+  });
+
+  it.each([
+    ["@daily /a", {}, ASKS],
+    ["@daily root /a", {}, "converted"],
+    ["@daily /a", { path: "/etc/crontabs/root" }, "converted"],
+    ["@daily /a", withFolders("/srv"), "converted"],
+  ])("of %j with %j in an image: %s", (text, options, outcome) => {
+    const entries = fromCrontab(text, { ...IN_IMAGE, cron: undefined, ...options });
+    expect(outcomesOf(entries)).toEqual([outcome]);
   });
 
   it.each([

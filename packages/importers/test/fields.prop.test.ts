@@ -215,7 +215,12 @@ const PLACES: readonly Place[] = [
     name: "a crontab",
     convert: (fields) => {
       const settings = Object.entries(fields).map(([key, value]) => `${key}=${value}\n`);
-      return importCrontab(`${settings.join("")}0 4 * * * tidy`, { placement, timeZone: "UTC" });
+      return importCrontab(`${settings.join("")}0 4 * * * tidy`, {
+        placement,
+        timeZone: "UTC",
+        user: "joe",
+        cron: "cronie",
+      });
     },
     converted: { SHELL: "/bin/zsh", PATH: "/a", MAILTO: "ops", TZ: "UTC", CRON_TZ: "Asia/Tokyo" },
     noted: { RANDOM_DELAY: 5, LOGNAME: "a" },

@@ -64,7 +64,13 @@ it("a command's passwords become secrets, and its programs get the same argument
   await fc.assert(
     fc.property(uses, (all) => {
       const line = all.map(({ text }) => text).join("; ");
-      const options = { placement, timeZone: "UTC", userColumn: false, cron: "cronie" } as const;
+      const options = {
+        placement,
+        timeZone: "UTC",
+        userColumn: false,
+        agentUser: true,
+        cron: "cronie",
+      } as const;
       const entries = importCrontab(`@daily ${line}`, options);
       expect(JSON.stringify(entries)).not.toContain("Zq");
       const [{ jobTemplate }] = manifestsOf(entries) as [CronJobManifest];

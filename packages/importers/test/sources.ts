@@ -10,8 +10,11 @@ export const withFolders = (...paths: readonly string[]) => ({
   folders: paths.map((path) => ({ path, target: path, readOnly: false })),
 });
 
-export const fromCrontab = (text: string, options: object = ON_HOST) =>
-  importCrontab(text, { timeZone: "UTC", ...options });
+/** Imports for the agent's user, and in an image as cronie's, unless the options say otherwise. */
+export function fromCrontab(text: string, options: object = ON_HOST) {
+  const cron = "image" in options ? "cronie" : undefined;
+  return importCrontab(text, { timeZone: "UTC", agentUser: true, cron, ...options });
+}
 
 /** Imports a file of the project `shop`, whose jobs may have new containers. */
 export const fromCompose = (file: unknown, options: object = {}) =>

@@ -1,11 +1,11 @@
 import { engineZones } from "@mesh/cron";
 import { formatManifestYaml, parseManifestYaml } from "@mesh/declaration/yaml";
 import { expect, it } from "vitest";
-import { importCrontab, importKubernetes, nextStarts } from "../src/index.ts";
-import { manifestsOf, ON_HOST } from "./sources.ts";
+import { importKubernetes, nextStarts } from "../src/index.ts";
+import { fromCrontab, manifestsOf, ON_HOST } from "./sources.ts";
 
 const crontab = (schedule: string) =>
-  importCrontab(`A=1\n${schedule} /bin/true`, { ...ON_HOST, timeZone: "Europe/London" });
+  fromCrontab(`A=1\n${schedule} /bin/true`, { ...ON_HOST, timeZone: "Europe/London" });
 
 function kubernetes(schedule: string) {
   const pod = { restartPolicy: "Never", containers: [{ name: "a", image: "a:1" }] };

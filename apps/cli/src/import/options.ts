@@ -27,6 +27,7 @@ export interface ImportFlags extends ReportOptions {
   readonly system?: boolean;
   readonly folder?: readonly string[];
   readonly user?: string;
+  readonly agentUser?: boolean;
   readonly cron?: string;
   readonly compose?: string;
   readonly ofeliaVersion?: string;
@@ -48,9 +49,10 @@ export function parseImportOptions(flags: ImportFlags, surroundings: Surrounding
   };
 }
 
-export function parseCrontabOptions({ folder = [], user, cron }: ImportFlags): {
+export function parseCrontabOptions({ folder = [], user, agentUser, cron }: ImportFlags): {
   readonly folders: readonly HostMount[];
   readonly user: string | undefined;
+  readonly agentUser: boolean | undefined;
   readonly cron: CronProgram | undefined;
 } {
   if (user !== undefined && !isUserName(user)) {
@@ -62,7 +64,7 @@ export function parseCrontabOptions({ folder = [], user, cron }: ImportFlags): {
     const message = `--cron: ${JSON.stringify(cron)} is not a known program`;
     throw badInput("usage.cron", message, `use one of ${CRON_PROGRAMS.join(", ")}`);
   }
-  return { folders: outerFolders(folder.map(parseFolder)), user, cron: program };
+  return { folders: outerFolders(folder.map(parseFolder)), user, agentUser, cron: program };
 }
 
 export function parseOfeliaVersion({ ofeliaVersion: version }: ImportFlags): string | undefined {

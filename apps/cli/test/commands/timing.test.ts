@@ -84,8 +84,11 @@ it("a Job's name may end like that of an interval's run", async () => {
 });
 
 it.each(["@every 90s", "0 9 L * *"])("import does not report %s as changed", async (schedule) => {
-  const { out, err } = await mesh(["import", "crontab", "-", "--image", IMAGE], {
-    stdin: `${schedule} /bin/report\n0 2 * * * /bin/backup\n`,
-  });
+  const { out, err } = await mesh(
+    ["import", "crontab", "-", "--image", IMAGE, "--cron", "cronie"],
+    {
+      stdin: `${schedule} /bin/report\n0 2 * * * /bin/backup\n`,
+    },
+  );
   expect(out + err).toContain("All compared start times match.\nNot compared: ");
 });

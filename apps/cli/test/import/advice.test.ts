@@ -65,7 +65,7 @@ describe("the options that an import asks for are enough", () => {
     ["crontab", "no machine", "@daily /opt/tidy"],
     ["crontab", "a possible user, and a %", "@daily shop /srv/bin/dump $(date +%F)"],
     ["crontab --on host=a", "two backslashes", String.raw`@daily sed -i 's/\\./-/' /srv/a`],
-    ["crontab --on host=a --system", "no user", "@daily /srv/tidy all"],
+    ["crontab --on host=a --agent-user --system", "no user", "@daily /srv/tidy all"],
     ["crontab --on host=a --run-as 7:8", "two users", "@daily root /a\n@daily joe /b"],
     [IMAGE, "host paths", "@daily tar czf /var/backups/a.tgz /srv/a >>/var/log/a.log"],
     [IMAGE, "nested host paths", "@daily cp /srv/a/b/c.db /srv/a/c.db"],

@@ -9,8 +9,15 @@ const folder = temporaryFolder();
 afterAll(folder.remove);
 const cases = join(import.meta.dirname, "../cases/crontabs");
 const ON_HOST = ["--on", "host=web"];
-const crontab = (stdin: string, ...argv: string[]) =>
-  mesh(["import", "crontab", "-", ...ON_HOST, ...argv], { stdin, workingDirectory: folder.path });
+const AS_AGENT = [...ON_HOST, "--agent-user"];
+/** Imports for the agent's user, unless the options name a user or an image. */
+function crontab(stdin: string, ...argv: string[]) {
+  const place = argv.some((word) => /^--(?:user|run-as|image)$/.test(word)) ? ON_HOST : AS_AGENT;
+  return mesh(["import", "crontab", "-", ...place, ...argv], {
+    stdin,
+    workingDirectory: folder.path,
+  });
+}
 /** An imported name: its program, its machine and a digest. */
 const named = (stem: string) => expect.stringMatching(`^${stem}-web-[0-9a-f]{8}$`);
 const manifestsIn = (out: string) => parseManifestsYaml(out);
@@ -23,7 +30,16 @@ const first = async (line: string, ...argv: string[]) => {
 
 describe("mesh import crontab", () => {
   it.each(readdirSync(cases))("%s: all of it comes over, and nothing moves", async (name) => {
-    const ran = await mesh(["import", "crontab", join(cases, name), ...ON_HOST, "--count", "20"]);
+    const ran = await mesh([
+      "import",
+      "crontab",
+      join(cases, name),
+      ...AS_AGENT,
+      "--cron",
+      "cronie",
+      "--count",
+      "20",
+    ]);
     expect(ran.exitCode).toBe(0);
     expect(ran.err).toContain("CRON START");
     expect(ran.err.split("\n")).toContain("All start times match.");
@@ -47,7 +63,7 @@ describe("mesh import crontab", () => {
       jobTemplate: { command: ["/bin/sh", "-c", "/opt/report.py --all"] },
     });
     const summer = { now: () => Date.parse("2027-03-27T12:00Z"), stdin: "30 2 * * * x" };
-    const ran = await mesh(["import", "crontab", "-", ...ON_HOST, "--count", "1"], summer);
+    const ran = await mesh(["import", "crontab", "-", ...AS_AGENT, "--count", "1"], summer);
     const start = "Sun 2027-03-28 03:00:00 +02:00";
     expect(ran.err).toContain(`${start}  ${start}  x`);
   });
@@ -61,8 +77,7 @@ describe("mesh import crontab", () => {
       "# - cron mailed its output to joe; here mesh logs shows it,",
       "#   and an alert reports a failure: docs/fleet/alerts.md",
       "# - @daily is converted to 0 0 * * *",
-      "# - it runs as the agent's user, or, if that is root, as an unprivileged user;",
-      "#   --user names another",
+      "# - it runs as the agent's user; under a root agent, without a name and a home",
     ]);
   });
 
@@ -79,14 +94,20 @@ describe("mesh import crontab", () => {
   });
 
   it("reports what does the work of flock in an image", async () => {
-    const lines = ["flock -n /tmp/a sync.sh", "flock -w 5 /tmp/b next.sh", "ls -n"];
+    const lines = ["flock -n /tmp/a sync", "flock -w 5 /tmp/b next", "ls -n"];
     const stdin = lines.map((line) => `* * * * * ${line}\n`).join("");
-    const { out } = await crontab(stdin, "--image", "debian:13", "--accept", "home");
+    const { out } = await crontab(stdin, "--image", "debian:13", "--cron", "debian");
     expect(out.match(/\w+(?= keeps its runs apart)/g)).toEqual(["Skip", "Queue"]);
   });
 
   it("starts the run that waited for its flock", async () => {
-    const { out } = await crontab("0 1,2 * * * flock /tmp/mail.lock send-mail", "--image", "a:1");
+    const { out } = await crontab(
+      "0 1,2 * * * flock /tmp/mail.lock send-mail",
+      "--image",
+      "a:1",
+      "--cron",
+      "debian",
+    );
     const period = "--from 2037-02-28T23:30Z --through 12h --run-time 70m".split(" ");
     const ran = await mesh(["simulate", "-", "-o", "json", ...period], { stdin: out });
     expect(ran.out.match(/"outcome": ?"create"/g)).toHaveLength(2);
@@ -94,7 +115,7 @@ describe("mesh import crontab", () => {
 
   it("reports which settings are about time, and for whom", async () => {
     const lines = "CRON_TZ=Asia/Tokyo\nTZ=UTC\nRANDOM_DELAY=5\n0 9 * * * a";
-    const { err, manifest } = await first(lines);
+    const { err, manifest } = await first(lines, "--cron", "cronie");
     expect(manifest).toMatchObject({
       timezone: "Asia/Tokyo",
       jobTemplate: { environment: { TZ: "UTC" } },
@@ -139,6 +160,7 @@ describe("mesh import crontab", () => {
   it.each([
     ["--cron vixie", "use one of debian, cronie, busybox, supercronic"],
     ["--user a/b", "is not the name of an account"],
+    ["--user joe --agent-user", "cannot be used with"],
     ["--env A", "NAME=VALUE"],
   ])("refuses %s", async (flags, message) => {
     const err = expect.stringContaining(message);
@@ -159,7 +181,7 @@ describe("mesh import crontab", () => {
   });
 
   it("puts all into an image and on the nodes that are asked for", async () => {
-    const options = ["--image", "debian:13", "--on", "disk=fast"];
+    const options = ["--image", "debian:13", "--cron", "debian", "--on", "disk=fast"];
     const { out } = await crontab("0 9 * * * /opt/x", ...options);
     expect(manifestsIn(out).manifests[0]).toMatchObject({
       jobTemplate: {

@@ -16,14 +16,13 @@ beforeEach(async () => {
 });
 
 const workingDirectory = join(import.meta.dirname, "../released-imports");
-/** What release 0.5.0 printed for the files in that folder. */
-const released: { args: string; manifests: object[] }[] = readFileSync(
-  join(workingDirectory, "0.5.0.jsonl"),
-  "utf8",
-)
-  .trim()
-  .split("\n")
-  .map((line) => JSON.parse(line));
+/** What a release printed for the files in that folder. */
+const printedBy = (release: string): { args: string; manifests: object[] }[] =>
+  readFileSync(join(workingDirectory, `${release}.jsonl`), "utf8")
+    .trim()
+    .split("\n")
+    .map((line) => JSON.parse(line));
+const released = printedBy("0.5.0");
 const documents = (manifests: object[]) =>
   manifests.map((one) => JSON.stringify(one)).join("\n---\n");
 
@@ -36,7 +35,8 @@ async function imported(args: string, stdin = "") {
   expect(ran.exitCode, ran.err).toBe(0);
   return ran.out;
 }
-const onHost = (text: string, host = "web") => imported(`crontab - --on host=${host}`, text);
+const onHost = (text: string, host = "web") =>
+  imported(`crontab - --on host=${host} --agent-user`, text);
 const run = (line: string, text: string) =>
   server.mesh(["-n", namespace, ...line.split(" "), "-f", "-"], text);
 const stored = async () =>
@@ -115,7 +115,9 @@ it.each(released)("the CronJobs of 0.5.0's $args keep their names", async ({ arg
     : args.includes("--on")
       ? ""
       : " --on host=web";
-  const again = await imported(args + needs);
+  const again = await imported(
+    args + needs + (/^crontab(?!.*--image)/.test(args) ? " --agent-user" : ""),
+  );
   expect((await run("apply", again)).exitCode).toBe(0);
   expect(await identities()).toEqual(before);
   expect((await run("diff", again)).exitCode).toBe(0);
@@ -124,6 +126,26 @@ it.each(released)("the CronJobs of 0.5.0's $args keep their names", async ({ arg
   await run("delete", again);
   expect(await stored()).toEqual([]);
 });
+
+it.each(
+  printedBy("0.6.0-crontabs").flatMap((one) =>
+    (one.args.startsWith("crontab user") ? [" --agent-user", " --user joe"] : [""]).map((more) => ({
+      ...one,
+      more,
+    })),
+  ),
+)(
+  "the CronJobs of 0.6.0's $args keep their names with $more",
+  async ({ args, manifests, more }) => {
+    await run("apply", documents(manifests));
+    const identities = async () =>
+      (await stored()).map(({ id, name, command }) => [id, name, command]);
+    const before = await identities();
+    expect(before).toHaveLength(manifests.length);
+    expect((await run("apply", await imported(args + more))).exitCode).toBe(0);
+    expect(await identities()).toEqual(before);
+  },
+);
 
 it("an earlier import keeps its secret until the new one is set, and its name after an edit", async () => {
   const [first] = released[0]?.manifests ?? [];

@@ -54,7 +54,9 @@ describe("a crontab with --folder", () => {
   it("leaves out a line with a path that none covers", async () => {
     const ran = await crontab("--folder /srv/photos --folder /var/back");
     expect(ran).toMatchObject({ exitCode: 2, out: "" });
-    expect(ran.err).toContain("help: run the command again with --folder /var/backups/photos");
+    expect(ran.err).toContain(
+      "help: run the command again with <--accept|--folder> /var/backups/photos",
+    );
   });
 
   it.each([

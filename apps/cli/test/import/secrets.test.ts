@@ -4,7 +4,7 @@ import { mesh } from "../support/mesh.ts";
 
 const comments = (out: string) => out.match(/^#.*$/gm)?.join("\n") ?? "";
 const crontab = (stdin: string, ...more: string[]) =>
-  mesh(["import", "crontab", "-", "--on", "host=web", ...more], { stdin });
+  mesh(["import", "crontab", "-", "--on", "host=web", "--agent-user", ...more], { stdin });
 
 describe("a secret in what is imported", () => {
   it.each([

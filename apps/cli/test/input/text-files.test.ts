@@ -41,7 +41,7 @@ spec:
 
 describe.each([
   ["render --to kubernetes -f", MANIFEST],
-  ["import crontab --on host=a", CRONTAB],
+  ["import crontab --on host=a --user joe", CRONTAB],
   ["import compose --tz UTC", COMPOSE],
   ["import kubernetes", KUBERNETES],
 ])("mesh %s", (command, text) => {

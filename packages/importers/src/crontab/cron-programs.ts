@@ -1,58 +1,131 @@
-// The programs that read crontabs disagree about `%`, `\\` and `CRON_TZ`.
-import { convertTimings, type TimingLine } from "@mesh/cron/crontab";
+// The rules of each program that reads crontabs, as its source has them.
+import type { TimingLine } from "@mesh/cron/crontab";
 import type { Draft } from "../model/draft.ts";
 import { readCharacters } from "../shell/words.ts";
 
 export const CRON_PROGRAMS = ["debian", "cronie", "busybox", "supercronic"] as const;
 export type CronProgram = (typeof CRON_PROGRAMS)[number];
 
-/** The program that the standard header of a crontab shows. */
-export function programOf(text: string): CronProgram | undefined {
+export interface CronRules {
+  /**
+   * Whether it descends from Vixie's cron. The others have no user column, PAM session or special
+   * `%`, take a step for a restricted day field, and skip a line that is still running.
+   */
+  readonly isVixie: boolean;
+  /** Which settings reach a line: those above it, the last of the whole file, or only its shell. */
+  readonly settings: "above" | "file" | "shell";
+  readonly readsZone: boolean;
+  readonly startsAtHome: boolean;
+  /** Whether it sets `USER` beside `LOGNAME`. */
+  readonly setsUser: boolean;
+  /** Rare forms that it reads in its own way, and for which a line is left out. */
+  readonly refused?: readonly Refusal[];
+}
+
+/** A pattern for a line with single spaces, why it is left out, and what to write instead. */
+type Refusal = readonly [RegExp, string, string];
+
+const STAR_IN_LIST: Refusal = [
+  /^[\d*](?:\S*\s+){2}(?:\S+\s+\S+\s+)?\S*(?:\*\S*,|,\*)/,
+  "cron programs disagree about * in a list of days",
+  "write * alone, or list the days",
+];
+
+const BUSYBOX: readonly Refusal[] = [
+  STAR_IN_LIST,
+  [/^[\d*](?:\S*\s+){4}\S*7/, "BusyBox takes weekday 7 for every day", "write 0 for Sunday"],
+  [
+    /^(?:-|@every|[\d*](?:\S*\s+){2}(?:L|\S+\s+\S+\s+\S+L\s))/i,
+    "BusyBox has no L, @every or leading -",
+    "write five plain fields",
+  ],
+  [
+    /^(?=[^@].*#)(?!(?:[^#'"\\]|'[^'#]*'|"[^"#]*"|\\[^#])*\s#)/,
+    "BusyBox ends the command at #, even in a word or in quotes",
+    "move the command into a script",
+  ],
+];
+
+const SUPERCRONIC: readonly Refusal[] = [
+  STAR_IN_LIST,
+  [
+    /^[\d*](?:\S*\s+){4}\S*-(?:0?[07]|sun)/i,
+    "supercronic cannot end a range of weekdays on Sunday",
+    "list Sunday apart, as in 5-6,0",
+  ],
+  [
+    /^[\d*](?:\S*\s+){5}(?:\d|sun|mon|tue|wed|thu|fri|sat)\S*\s+[*\d]/i,
+    "supercronic may read seconds and a year here",
+    "write five fields, and the command with its path",
+  ],
+];
+
+const VIXIE = { isVixie: true, settings: "above", startsAtHome: true } as const;
+const OTHER = { isVixie: false, setsUser: true } as const;
+
+/** A program that is not known is read as cronie. */
+export const CRON_RULES: Readonly<Record<CronProgram, CronRules>> = {
+  debian: { ...VIXIE, readsZone: false, setsUser: false },
+  cronie: { ...VIXIE, readsZone: true, setsUser: true },
+  busybox: { ...OTHER, settings: "shell", readsZone: false, startsAtHome: true, refused: BUSYBOX },
+  supercronic: {
+    ...OTHER,
+    settings: "file",
+    readsZone: true,
+    startsAtHome: false,
+    refused: SUPERCRONIC,
+  },
+};
+
+/** The program that the standard header or the path of a crontab shows. */
+export function programOf(text: string, path = ""): CronProgram | undefined {
+  if (path.startsWith("/etc/crontabs/")) return "busybox";
   if (/^# (?:Edit this file to introduce tasks|\/etc\/crontab: system-wide crontab)/m.test(text))
     return "debian";
+  if (/^# do daily\/weekly\/monthly maintenance/m.test(text)) return "busybox";
   return /^# For details see man 4 crontabs/m.test(text) ? "cronie" : undefined;
 }
 
-/** A character that takes the place of `%` while the lines are read, so that offsets hold. */
-const PERCENT = "\uffff";
-
-/** The lines as the program reads them. Without one, they are read as cronie does. */
-export function readLines(
-  text: string,
-  { cron, userColumn }: { readonly cron: CronProgram | undefined; readonly userColumn: boolean },
-): readonly TimingLine[] {
-  const options = { dialect: "vixie", userColumn } as const;
-  if (cron === "debian") {
-    // Any other name of the same length makes the setting an ordinary variable.
-    const lines = convertTimings(text.replace(/^([ \t]*)CRON_TZ(?=\s*=)/gm, "$1MAIL_TZ"), options);
-    return lines.map(({ environment: { MAIL_TZ: _zone, ...environment } = {}, ...line }) => {
-      const command = line.command?.replaceAll("\\\\", "\\");
-      return { ...line, environment, ...(command && { command }) };
-    });
-  }
-  if (cron !== "busybox" && cron !== "supercronic") return convertTimings(text, options);
-  const hidden = text.replace(/^[ \t]*[\d*@].*/gm, (line) => line.replaceAll("%", PERCENT));
-  return convertTimings(hidden, options).map(({ command, ...line }) => {
-    return { ...line, ...(command && { command: command.replaceAll(PERCENT, "%") }) };
-  });
+interface Crontab {
+  readonly cron?: CronProgram | undefined;
+  /** Its lines, trimmed. */
+  readonly source: readonly string[];
+  readonly image?: string | undefined;
+  readonly folders: readonly unknown[];
 }
 
-/** Leaves out a line whose command depends on the program, which is not known. */
-export function checkAmbiguity({ command = "", input, user }: TimingLine, draft: Draft): void {
-  if (command.includes("\\\\")) {
-    draft.leaveOut({
-      message: "Debian's cron passes one backslash for \\\\, and other programs pass both",
-      help: "name the program that ran it",
-      options: [`--cron <${CRON_PROGRAMS.join("|")}>`],
-    });
+/** Leaves out a line that its program reads in its own way, or that needs its program's name. */
+export function checkProgram(line: TimingLine, crontab: Crontab, draft: Draft): void {
+  const { cron, source } = crontab;
+  if (cron === undefined) {
+    const [message, options] = [doubtOf(line, crontab), [`--cron <${CRON_PROGRAMS.join("|")}>`]];
+    if (message) draft.leaveOut({ message, help: "name the program that ran it", options });
+    return;
   }
+  const { refused = [], isVixie } = CRON_RULES[cron];
+  const [above = "", text = ""] = [source[line.line - 2], source[line.line - 1]];
+  for (const [pattern, message, help] of refused)
+    if (pattern.test(text.replace(/\s+/g, " "))) draft.leaveOut({ message, help });
+  if (cron === "busybox" && [above, text].some((one) => one.endsWith("\\")))
+    draft.leaveOut({ message: "BusyBox joins lines at a backslash", help: "write one line" });
+  if (!isVixie && line.timings.length > 1) {
+    const message = "its two day fields need two CronJobs, whose runs can overlap";
+    draft.leaveOut({ message, help: "write * in one of them", accept: "overlap" });
+  }
+}
+
+/** Why a line cannot be imported without the name of its program. */
+function doubtOf(line: TimingLine, { image, folders }: Crontab): string | false {
+  const { command = "", input, user, timeZone } = line;
+  if (command.includes("\\\\"))
+    return "Debian's cron passes one backslash for \\\\, and other programs pass both";
+  if (timeZone !== undefined) return "Debian's cron and BusyBox ignore CRON_TZ, and others use it";
   // Only Vixie's descendants have a user column.
-  if (input === undefined || user !== undefined) return;
+  if (user !== undefined) return false;
   const isCut = readCharacters(command).at(-1)?.depth !== 0 || /(?:\+|:\/\/)\S*$/.test(command);
-  if (!isCut) return;
-  draft.leaveOut({
-    message: "% ends the command under Debian's cron and cronie, but seems to be a part of it",
-    help: "write \\%, or name the program that ran it",
-    options: [`--cron <${CRON_PROGRAMS.join("|")}>`],
-  });
+  if (input !== undefined && isCut)
+    return "Debian's cron and cronie end the command at a % that is not written \\%";
+  // A crontab that gets folders of a host is that host's.
+  const mayBeOfImage = image !== undefined && folders.length === 0;
+  return mayBeOfImage && "the cron programs of images differ in overlaps, settings and days";
 }

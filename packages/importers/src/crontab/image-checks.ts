@@ -5,8 +5,8 @@ import type { HostMount } from "../model/entry.ts";
 import { folderOf, isSystemPath } from "../model/paths.ts";
 import { dataPaths, usesLocalServer } from "../shell/needs.ts";
 import { anyOf, MAX_COMMAND, OPTIONS, program } from "../shell/programs.ts";
+import { locksOf } from "./flock.ts";
 import type { CronCommand } from "./process.ts";
-import { canSkip, needsHome, USES_NAME } from "./user-dependence.ts";
 
 const ON_HOST = "run it on its host, with --on and without --image";
 
@@ -14,7 +14,7 @@ const RULES: readonly (Obstacle & {
   readonly test: (command: string, settings: object) => boolean;
 })[] = [
   {
-    test: canSkip,
+    test: (command) => GUARD.test(command) && /\|\||;|\bexit\b/.test(command),
     message: "it has a guard, so it can succeed without its work if the image lacks something",
     accept: "guard",
   },
@@ -40,64 +40,96 @@ const HOST_PROGRAMS = anyOf(
   program(`(?:docker|podman|docker-compose)${OPTIONS}(?:exec|run|restart|start|up|prune)`),
 );
 
-/** What a line in an image is checked against. */
-export interface ImageContext {
+const GUARD = anyOf(
+  program(String.raw`test|\[\[?|command\s+-[vV]|which|type|hash|if|case|mountpoint|on_ac_power`),
+);
+
+interface ImageContext {
   readonly folders: readonly HostMount[];
-  /** Files that a concurrency policy replaces. */
-  readonly locks: readonly string[];
-  /** Whether its cron started it in the user's home, and not in the image's working directory. */
-  readonly startsAtHome: boolean;
-  readonly hasSeveralUsers: boolean;
+  readonly users: readonly string[];
 }
 
 /** Leaves a line out for all that it needs of its machine and does not get. */
 export function checkInImage(line: CronCommand, context: ImageContext, draft: Draft): void {
-  const command = hideSecrets(withSettings(line), "script", "$SECRET");
+  const { user, settings, rules } = line;
+  const command = hideSecrets(withSettings(line.command, settings), "script", "$SECRET");
   for (const { test, ...obstacle } of RULES)
-    if (test(command, line.settings)) draft.leaveOut({ ...obstacle, help: ON_HOST });
-  if (line.user === undefined && USES_NAME.test(command)) {
+    if (test(command, settings)) draft.leaveOut({ ...obstacle, help: ON_HOST });
+  if (user === undefined && /\$\{?(?:LOGNAME|USER)\b|\bwhoami\b/.test(command)) {
     const message = "it uses the name of its user, which the crontab does not give";
     draft.leaveOut({ message, help: "give it", options: ["--user <name>"], accept: "user" });
   }
-  const { HOME } = line.settings;
-  const usesHome = needsHome(command);
-  if (usesHome && HOME === undefined && context.startsAtHome) {
+  const usesHome = USES_HOME.test(command) || (rules.startsAtHome && hasRelativePath(command));
+  if (usesHome && settings.HOME === undefined) {
     // The variable applies to every line that is imported.
-    const selection = context.hasSeveralUsers ? [`--user ${line.user}`] : [];
-    const home = line.user === "root" ? "/root" : `/home/${line.user ?? "<user>"}`;
+    const selection = context.users.length > 1 ? [`--user ${user}`] : [];
+    const home = user === "root" ? "/root" : `/home/${user ?? "<user>"}`;
     draft.leaveOut({
-      message: "it uses relative paths or ~, which lead to its user's home, and not into the image",
-      help: "name and mount that home",
-      options: [...selection, `--env HOME=${home}`, `--folder ${home}`],
+      message: "it uses relative paths or ~, which lead to its user's home",
+      help: "name that home, and say whether it is the image's or the host's",
+      options: [...selection, `--env HOME=${home}`, folderChoice(home)],
       accept: "home",
     });
   }
-  for (const path of [...dataPaths(command), ...(usesHome && HOME ? [HOME] : [])]) {
-    if (context.locks.includes(path) || path.startsWith("/run/systemd/")) continue;
+  const locks = locksOf(command).map(({ file }) => file);
+  for (const path of [
+    ...dataPaths(command),
+    ...(usesHome && settings.HOME ? [settings.HOME] : []),
+  ]) {
+    if (locks.includes(path) || path.startsWith("/run/systemd/")) continue;
     if (context.folders.some(({ target }) => isPathWithin(path, target))) continue;
     const isFile =
       /[^/]\.[a-z]\w*$/i.test(path) || new RegExp(`>\\s*${escaped(path)}`).test(command);
-    // The host's whole /etc would replace the image's accounts and certificates.
-    const isSetting = path.startsWith("/etc/");
-    const folder = isSetting ? `${path}:ro` : isFile ? folderOf(path) : path;
+    const folder = isFile && !path.startsWith("/etc/") ? folderOf(path) : path;
     draft.leaveOut({
-      message: `it would see the image's ${path}, not the host's, and lose what it writes there`,
+      message: `it would see the image's ${path}, and lose what it writes there`,
       ...(isSystemPath(folder)
         ? { help: ON_HOST }
-        : { help: "mount the host's folder", options: [`--folder ${folder}`] }),
+        : { help: WHOSE, options: [folderChoice(folder)] }),
       accept: path,
     });
   }
 }
 
+const WHOSE = "accept a folder of the image, such as its code; mount one of the host or a volume";
+
+/** Only the user knows whether the image has its own files there, which a mount would hide. */
+const folderChoice = (folder: string): string =>
+  // The host's whole /etc would replace the image's accounts and certificates.
+  folder.startsWith("/etc/")
+    ? `<--accept ${folder}|--folder ${folder}:ro>`
+    : `<--accept|--folder> ${folder}`;
+
+const USES_HOME = /(?:^|[\s=;&|(<>"'`:])~(?:[/\s]|$)|\$\{?HOME\b/;
+
+/** Whether a command uses its working directory before any `cd /…`. */
+function hasRelativePath(command: string): boolean {
+  const [before = ""] = command.split(/\bcd\s+["']?\//, 1);
+  const rest = before
+    .replace(/\s(?:-C\s*|--directory[= ])["']?\/[^;&|<>]*/g, "")
+    .replace(/\s(?:-i?name|--exclude|--include|-h|--host)[= ]\S+/g, "")
+    // What follows a substitution continues its word, as in `/backups/$(date).tgz`.
+    .replace(/(\$\([^()]*\)|`[^`]*`)[^\s;&|<>]+/g, "$1");
+  return USES_FOLDER.test(rest);
+}
+
+const USES_FOLDER = anyOf(
+  // A redirection, a word with a slash or an extension, and the plain argument of a file tool.
+  String.raw`[<>]\s*["']?[\w.]`,
+  String.raw`(?:^|[\s=;&|("'\`])(?:(?!-)[\w.*-]+/|\.{1,2}(?![^\s;&|)])|\*)`,
+  String.raw`(?:^|[\s=;&|("'\`])[\w*-]*\.[a-zA-Z$][^\s:@]*(?!\S)`,
+  `${program("cd|touch|mkdir|rm|cp|mv|ln|cat|tee|find|ls|rsync|zip|gzip")}(?:\\s+-\\S+)*\\s+\\w`,
+  // These write to the working directory unless they are told otherwise.
+  `${program("wget")}(?![^;&|]*\\s(?:-\\w*[OP]|--(?:output-doc|spider|directory)))`,
+  `${program("curl")}${OPTIONS}(?:-\\w*O|-\\w*o\\s+\\w)`,
+  `${program("tar")}\\s+-?\\w*f\\s+\\w`,
+);
+
 /** The path as a pattern that ends with its word. */
 const escaped = (path: string): string => `${RegExp.escape(path)}(?![^\\s;&|)])`;
 
 /** The line with the values of its settings in place of their variables. */
-export function withSettings({
-  command,
-  settings,
-}: Pick<CronCommand, "command" | "settings">): string {
+export function withSettings(command: string, settings: CronCommand["settings"]): string {
   return command
     .slice(0, MAX_COMMAND)
     .replace(/\$\{(\w+)\}|\$(\w+)/g, (whole, braced?: string, plain?: string) => {

@@ -1,15 +1,22 @@
-import { dialectStarts, type TimingLine } from "@mesh/cron/crontab";
+import { dialectStarts } from "@mesh/cron/crontab";
 import type { Diagnostic, JobTemplate } from "@mesh/declaration";
 import { finish } from "../finish/entries.ts";
 import { createDraft, type Draft, type Obstacle, userWithIds, type Work } from "../model/draft.ts";
 import type { Entry, HostMount, ImportOptions } from "../model/entry.ts";
 import { numbered } from "../model/names.ts";
 import { NEVER_LATE, placementOf, UNRESERVED, UNUSED_IMAGE } from "../model/templates.ts";
-import { type CronProgram, checkAmbiguity, programOf, readLines } from "./cron-programs.ts";
-import { exclusionsOf } from "./flock.ts";
+import {
+  CRON_RULES,
+  type CronProgram,
+  type CronRules,
+  checkProgram,
+  programOf,
+} from "./cron-programs.ts";
+import { locksOf, policyOf, SKIP } from "./flock.ts";
 import { nameOfLine } from "./identity.ts";
-import { checkInImage } from "./image-checks.ts";
+import { checkInImage, withSettings } from "./image-checks.ts";
 import { processOf } from "./process.ts";
+import { isError, type Line, readLines } from "./read-lines.ts";
 import { hasUserColumn, isUserName, mayHaveUsers, ownerAt } from "./user-column.ts";
 
 interface CrontabOptions extends ImportOptions {
@@ -21,9 +28,11 @@ interface CrontabOptions extends ImportOptions {
   readonly path?: string | undefined;
   /** Whose lines are imported. */
   readonly user?: string | undefined;
+  /** Whether a line without a known user runs on its host as the agent's user. */
+  readonly agentUser?: boolean | undefined;
   /** The host folders that every line gets. */
   readonly folders?: readonly HostMount[] | undefined;
-  /** The program that ran it. If absent, a standard header can show it. */
+  /** The program that ran it. If absent, its header or path can show it. */
   readonly cron?: CronProgram | undefined;
 }
 
@@ -32,64 +41,74 @@ interface Context extends CrontabOptions {
   /** The users of the lines that are imported. */
   readonly users: readonly string[];
   readonly mayHaveUsers: boolean;
-  readonly exclusionOf: ReturnType<typeof exclusionsOf>;
+  readonly folders: readonly HostMount[];
+  readonly rules: CronRules;
+  readonly lockCounts: ReadonlyMap<string, number>;
 }
 
 /** The lines of a crontab as CronJobs, in their order. */
 export function importCrontab(text: string, options: CrontabOptions): readonly Entry[] {
-  const { path, user = ownerAt(path), cron = programOf(text), folders = [], placement } = options;
-  const { userColumn = hasUserColumn(text, path, user) } = options;
-  const all = readLines(text, { cron, userColumn });
-  const isSelected = (line: TimingLine) => (line.user ?? user) === (user ?? line.user);
+  const { path, user = ownerAt(path), cron = programOf(text, path), folders = [] } = options;
+  const rules = CRON_RULES[cron ?? "cronie"];
+  const { userColumn = rules.isVixie && hasUserColumn(text, path, user) } = options;
+  const all = readLines(text, cron ?? "cronie", userColumn);
+  const source = text.split("\n").map((line) => line.trim());
+  const lockCounts = new Map<string, number>();
+  for (const { command = "", environment = {}, timings } of all)
+    for (const file of new Set(locksOf(withSettings(command, environment)).map((one) => one.file)))
+      lockCounts.set(file, (lockCounts.get(file) ?? 0) + timings.length);
+  const isSelected = (line: Line) => (line.user ?? user) === (user ?? line.user);
   const lines = all.filter(isSelected);
-  const isDecided = userColumn || options.userColumn !== undefined || user !== undefined;
+  const isDecided = userColumn || !rules.isVixie || (options.userColumn ?? user) !== undefined;
   const context: Context = {
     ...options,
     user,
     cron,
     users: [...new Set(lines.flatMap((line) => line.user ?? user ?? []))],
     mayHaveUsers: !isDecided && mayHaveUsers(lines.flatMap(({ command }) => command ?? [])),
-    exclusionOf: exclusionsOf(all, { folders, isPinned: placement !== undefined }),
+    folders,
+    rules,
+    lockCounts,
   };
-  const source = text.split("\n").map((line) => line.trim());
   const drafts = all.map((line) => {
     const at = { place: `line ${line.line}`, original: withComments(source, line.line) };
     const draft = createDraft({ ...at, code: "import.crontab" }, options);
-    const errors = line.notes.filter(({ severity }) => severity === "error");
+    const errors = line.notes.filter(isError);
     if (!isSelected(line)) draft.notes.push(`it is a line of ${line.user}, not of ${user}`);
     else if (errors[0]?.found === "@reboot") draft.leaveOut(AT_BOOT);
     else if (errors.length > 0) draft.faults.push(...errors.map(betterHelp));
     else if (line.schedule === undefined) draft.notes.push(...line.notes.map((one) => one.message));
-    else convert(line, context, draft);
+    else if (checkFields(line, context, draft)) {
+      checkProgram(line, { ...context, source }, draft);
+      convert(line, context, draft);
+    }
     return draft;
   });
   numberTwins(drafts);
   return finish(drafts, options);
 }
 
-function convert(line: TimingLine, context: Context, draft: Draft): void {
-  const { image, placement, folders = [], cron } = context;
-  const { schedule = "", command, input, timeZone = context.timeZone, dst } = line;
-  if (!checkFields(line, context, draft) || command === undefined) return;
+function convert(line: Line, context: Context, draft: Draft): void {
+  const { image, placement, folders, rules, variables } = context;
+  const { schedule = "", command = "", input, timeZone = context.timeZone, dst } = line;
   const user = line.user ?? context.user;
-  const settings = { ...context.variables, ...line.environment };
+  const settings = { ...variables, ...line.environment };
   const hasImage = image !== undefined;
-  const machine = { hasImage, timeZone: context.timeZone, setsUser: cron !== "debian" };
+  const machine = { hasImage, timeZone: context.timeZone, rules };
   const cronCommand = { command, input, user, settings, ...machine };
-  const { policy, locks } = hasImage
-    ? context.exclusionOf(line, draft)
-    : { policy: NEVER_LATE, locks: [] };
-  if (hasImage) {
-    const [startsAtHome, hasSeveralUsers] = [cron !== "supercronic", context.users.length > 1];
-    checkInImage(cronCommand, { folders, locks, startsAtHome, hasSeveralUsers }, draft);
-  }
+  const ofLocks = hasImage ? policyOf(withSettings(command, settings), context, draft) : NEVER_LATE;
+  if (hasImage) checkInImage(cronCommand, context, draft);
   const template: JobTemplate = {
     image: image ?? UNUSED_IMAGE,
     ...processOf(cronCommand),
     resources: UNRESERVED,
     placement: placementOf(placement, hasImage ? "container" : "host", draft),
   };
-  const name = nameOfLine(template);
+  // The name depends on the settings as they are written, so that --cron does not change it.
+  const written = processOf({ ...cronCommand, settings: { ...variables, ...line.written } });
+  const name = nameOfLine({ ...template, environment: {}, ...written });
+  const isLiteral = dst === "Literal" && timeZone !== "UTC";
+  const policy = rules.isVixie ? ofLocks : { ...(isLiteral && { dst }), ...SKIP };
   draft.work = { template, mounts: folders, user: accountOf(user, context, draft) };
   draft.heads = line.timings.map((timing) => {
     return { kind: "CronJob", name, ...timing, timezone: timeZone, ...policy };
@@ -102,7 +121,7 @@ function convert(line: TimingLine, context: Context, draft: Draft): void {
 }
 
 /** Whether the line has a command. Also checks what decides how it is read, and where it runs. */
-function checkFields(line: TimingLine, context: Context, draft: Draft): boolean {
+function checkFields(line: Line, context: Context, draft: Draft): boolean {
   const code = "crontab.fields";
   if (line.command === undefined) {
     const help = "write the command after the schedule";
@@ -128,16 +147,22 @@ function checkFields(line: TimingLine, context: Context, draft: Draft): boolean 
       options: ["<--system|--no-system>"],
     });
   }
-  if (context.cron === undefined) checkAmbiguity(line, draft);
   return true;
 }
 
 /** The user that a node must offer. `--run-as` gives the ids of one user, and of no other. */
 function accountOf(
   user: string | undefined,
-  { runAs, users }: Context,
+  { runAs, users, image, agentUser }: Context,
   draft: Draft,
 ): Work["user"] {
+  if ((user ?? runAs ?? image) === undefined && !agentUser) {
+    draft.leaveOut({
+      message: "the crontab does not say whose it is",
+      help: "add --agent-user if the agent runs as that user and is not root, or name the user",
+      options: ["--user <name>"],
+    });
+  }
   if (user === undefined) return userWithIds(runAs);
   if (runAs === undefined) return user === "root" ? { name: user, uid: 0, gid: 0 } : { name: user };
   if (users.length > 1) {
@@ -154,20 +179,18 @@ function accountOf(
   return user === "root" ? userWithIds(runAs) : { name: user, ...runAs };
 }
 
-function addNotes(
-  line: TimingLine,
-  { image, user, runAs }: Context,
-  { notes, steps }: Draft,
-): void {
-  const { environment: { MAILTO = "", LOGNAME } = {}, timings } = line;
+function addNotes(line: Line, { image, user, runAs }: Context, { notes, steps }: Draft): void {
+  const { environment = {}, written, timings } = line;
+  const { MAILTO = "", LOGNAME } = environment;
+  const ignored = Object.keys(written).filter((name) => !(name in environment));
+  if (ignored.length > 0)
+    notes.push(`BusyBox ignored ${ignored.join(", ")}; --env sets a variable`);
   notes.push(...line.notes.map(({ message }) => message));
   if (timings.length > 1) notes.push("it needs two manifests: apply and delete both together");
   if (LOGNAME !== undefined) notes.push("the setting LOGNAME is ignored, as under cron");
   if (image !== undefined) notes.push(`it runs in ${image}, which must have its programs`);
-  if ((line.user ?? user ?? runAs) === undefined) {
-    const account = image ? "" : "the agent's user, or, if that is root, as ";
-    notes.push(`it runs as ${account}an unprivileged user;\n--user names another`);
-  }
+  if ((line.user ?? user ?? runAs) === undefined)
+    notes.push(image ? "it runs as an unprivileged user; --user names another" : AS_AGENT);
   if (MAILTO === "") return;
   steps.push(
     `cron mailed its output to ${MAILTO}; here mesh logs shows it,\n` +
@@ -196,6 +219,8 @@ function numberTwins(drafts: readonly Draft[]): void {
   }
 }
 
+const AS_AGENT = "it runs as the agent's user; under a root agent, without a name and a home";
+
 const AT_BOOT: Obstacle = {
   code: "crontab.no-equal",
   message: "@reboot is no time of day, so the line must stay with its machine",
@@ -210,7 +235,7 @@ function betterHelp(diagnostic: Diagnostic): Diagnostic {
   // Removing a field is not enough: programs with six fields also number weekdays differently.
   const help =
     "a crontab has no seconds or year: write a CronJob with this schedule, " +
-    "and set its dialect to the program that ran it";
+    "and set its dialect to the program that ran it, or to cron-parser for supercronic's seconds";
   return { ...error, help };
 }
 

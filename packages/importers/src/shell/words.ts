@@ -38,11 +38,6 @@ export function ownScriptIndex(entrypoint: readonly string[], command: readonly 
   return (startsCommand ? scriptIndex(words, entrypoint.length) : undefined) ?? first ?? -1;
 }
 
-/** What a list of words runs, as one shell command. */
-export function commandText(words: readonly string[]): string {
-  return words[ownScriptIndex([], words)] ?? words.map(quoteWord).join(" ");
-}
-
 /** The quotes that are open at a position: `'`, `"`, or nothing. */
 export type Quote = "'" | '"' | "";
 

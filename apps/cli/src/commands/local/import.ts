@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import type { ImportFlags } from "../../import/options.ts";
 import { several } from "../../input/options.ts";
 import { examples } from "../../output/help.ts";
@@ -28,6 +28,12 @@ function addCrontab(group: Command, surroundings: Surroundings): void {
     .option("--no-system", "no line names a user, as in the output of crontab -l")
     .option("--tz <zone>", "time zone of the crontab's machine (default: local)")
     .option("--user <name>", "whose crontab it is, or whose lines to take from a system crontab")
+    .addOption(
+      new Option(
+        "--agent-user",
+        "run the lines as the user of the node's agent, unless that is root",
+      ).conflicts(["user", "runAs", "image"]),
+    )
     .option("--folder <path[:ro]>", "a host folder that the lines use; may be repeated", several)
     .option("--cron <program>", "what ran it: debian, cronie, busybox or supercronic")
     .addHelpText("after", crontabExamples)
@@ -70,15 +76,16 @@ function addKubernetes(group: Command, surroundings: Surroundings): void {
 }
 
 const importExamples = examples(
-  "crontab -l | mesh import crontab - --on host=web-1 > jobs.yaml",
+  "crontab -l | mesh import crontab - --on host=web-1 --user joe > jobs.yaml",
   "docker compose config | mesh import compose - > jobs.yaml",
   "kubectl get cronjobs -o yaml | mesh import kubernetes - > jobs.yaml",
 );
 
 const crontabExamples = examples(
-  "crontab -l | mesh import crontab - --on host=web-1 > jobs.yaml",
+  "crontab -l | mesh import crontab - --on host=web-1 --user joe > jobs.yaml",
   "mesh import crontab /etc/crontab --on host=web-1 --into jobs",
-  "crontab -l | mesh import crontab - --image debian:13 --on host=web-1 | mesh apply -f -",
+  "crontab -l | mesh import crontab - --on host=web-1 --agent-user | mesh apply -f -",
+  "mesh import crontab docker/crontab --image shop:1 --cron supercronic --accept /app",
   "mesh import crontab backup.cron --image debian:13 --folder /srv/photos:ro --folder /backups",
 );
 
