@@ -66,7 +66,8 @@ describe.skipIf(process.getuid?.() !== 0)("a line that is imported with --cron b
   });
 
   async function imported(stdin: string): Promise<readonly CronJobManifest[][]> {
-    const flags = "--cron busybox --on host=a --user root --tz UTC --accept overlap -o json";
+    const accepted = "--accept overlap --accept path";
+    const flags = `--cron busybox --on host=a --user root --tz UTC ${accepted} -o json`;
     const { out, exitCode } = await mesh(["import", "crontab", "-", ...flags.split(" ")], {
       stdin,
     });

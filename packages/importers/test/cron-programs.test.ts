@@ -117,3 +117,12 @@ it.each([
   expect(reportOf(entries)).toContain(advice);
   expect(outcomesOf(under(cron, written))).toEqual(["converted"]);
 });
+
+it.each<[string, object, boolean]>([
+  ["PATH=/opt/bin\n0 3 * * * a", { cron: "busybox" }, false],
+  ["PATH=/opt/bin\n0 3 * * * a", { cron: "busybox", variables: { PATH: "/opt/bin" } }, true],
+  ["0 0 * * * monthly-report 2027", { cron: "supercronic" }, true],
+  ["# do daily/weekly/monthly maintenance\n0 3 * * * a", { cron: undefined }, false],
+])("%j with %j in an image is imported: %s", (text, options, isLive) => {
+  expect(manifestsOf(fromCrontab(text, { ...IN_IMAGE, ...options })).length > 0).toBe(isLive);
+});

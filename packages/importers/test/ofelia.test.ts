@@ -144,11 +144,16 @@ describe("a Compose file", () => {
     [{ command: "echo $$A $(date) 5$", environment: ["A="] }, undefined],
     [{ ...output, environment: { UNSET: null }, label_file: ["/a"] }, undefined],
   ])("with a service that has %j needs Compose for %s", (app, need) => {
-    expect(needOfCompose({ name: "shop", services: { app } })).toBe(need);
+    expect(needOfCompose({ name: "shop", services: { app } }, true)).toBe(need);
   });
 
   it("with an include needs Compose", () => {
-    expect(needOfCompose({ include: ["a.yaml"] })).toBe("include");
+    expect(needOfCompose({ include: ["a.yaml"] }, false)).toBe("include");
+  });
+
+  it("that only looks like Compose's output needs Compose for a variable without a value", () => {
+    const app = { networks: { default: null }, environment: { REGION: null } };
+    expect(needOfCompose({ name: "shop", services: { app } }, false)).toBe("variables");
   });
 
   it("has $$ for each $, and no variable that is unset", () => {

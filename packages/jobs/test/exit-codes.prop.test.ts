@@ -73,3 +73,8 @@ it.each([
 ])("%j needs no exit code with %j", (policy, options, retry) => {
   expect(nextRetry(policy, { ...first, ...(options as object) }).retry).toBe(retry);
 });
+
+it("a misnamed delay is refused beside an exit code too", () => {
+  const options = { failures: 1, now: 0, exitCode: 1, retryDelayMs: 5 };
+  expect(() => nextRetry({ backoffLimit: 1 }, options)).toThrow("retryAfterMs");
+});

@@ -18,7 +18,7 @@ export interface Bits {
   readonly everyDay: boolean;
   /** Whether any date can match: 30 February cannot. */
   readonly possible: boolean;
-  /** Whether the hours have no `*`, and leave out an hour unless the minutes have none either. */
+  /** Whether the hour field has no `*`. All 24 hours with `*` in the minutes do not count. */
   readonly fixedTime: boolean;
   /** Set for a schedule with a dialect. */
   readonly extension: Extension | undefined;

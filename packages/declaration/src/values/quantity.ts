@@ -88,6 +88,9 @@ function safeParse(
   };
 }
 
+const unitlessHelp = (amount: number): string =>
+  `write ${amount}${amount < 64 ? "Gi" : "Mi"}: without a suffix, it is bytes`;
+
 /** The warning for less memory than container engines accept, else `undefined`. */
 export function memoryWarning(bytes: number, text: string): Problem | undefined {
   if (bytes >= SMALLEST_CONTAINER_BYTES) return undefined;
@@ -96,7 +99,7 @@ export function memoryWarning(bytes: number, text: string): Problem | undefined 
     severity: "warning",
     message: "a container with less than 6Mi of memory is rejected by most engines",
     found: `${bytes} bytes`,
-    help: /^\d+$/.test(text) ? `write ${text}Mi: without a suffix, it is bytes` : "use 6Mi or more",
+    help: /^\d+$/.test(text) ? unitlessHelp(Number(text)) : "use 6Mi or more",
   };
 }
 
@@ -160,8 +163,7 @@ export function quantityTypeProblem(value: unknown, kind: QuantityKind): Problem
   const isNumber = typeof value === "number";
   const base = { code: "quantity.type", found: describe(value) } as const;
   if (isNumber && !isAmountNumber(value, kind)) {
-    const help = `write ${value}${value < 64 ? "Gi" : "Mi"}: without a suffix, it is bytes`;
-    return { ...base, message: "memory needs a suffix", help };
+    return { ...base, message: "memory needs a suffix", help: unitlessHelp(value) };
   }
   return {
     ...base,

@@ -26,7 +26,7 @@ function checkCrontab(text: string): YamlFinding | undefined {
   return {
     code: FOREIGN,
     message: "this is a crontab",
-    help: "mesh import crontab FILE --on host=NAME turns it into Mesh manifests",
+    help: "mesh import crontab FILE --on host=NAME --user NAME turns it into Mesh manifests",
     start,
     end: start + entry.length,
   };

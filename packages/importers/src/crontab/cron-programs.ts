@@ -54,7 +54,7 @@ const SUPERCRONIC: readonly Refusal[] = [
     "list Sunday apart, as in 5-6,0",
   ],
   [
-    /^[\d*](?:\S*\s+){5}(?:\d|sun|mon|tue|wed|thu|fri|sat)\S*\s+[*\d]/i,
+    /^[\d*](?:\S*\s+){5}(?:(?:[\d,/#-]|sun|mon|tue|wed|thu|fri|sat)l?)+\s+[*\d]/i,
     "supercronic may read seconds and a year here",
     "write five fields, and the command with its path",
   ],
@@ -78,11 +78,12 @@ export const CRON_RULES: Readonly<Record<CronProgram, CronRules>> = {
 };
 
 /** The program that the standard header or the path of a crontab shows. */
-export function programOf(text: string, path = ""): CronProgram | undefined {
+export function programOf(text: string, path = "", image?: string): CronProgram | undefined {
   if (path.startsWith("/etc/crontabs/")) return "busybox";
   if (/^# (?:Edit this file to introduce tasks|\/etc\/crontab: system-wide crontab)/m.test(text))
     return "debian";
-  if (/^# do daily\/weekly\/monthly maintenance/m.test(text)) return "busybox";
+  // In an image, supercronic often runs a copy of Alpine's crontab.
+  if (/^# do daily\/weekly\/monthly maintenance/m.test(text) && !image) return "busybox";
   return /^# For details see man 4 crontabs/m.test(text) ? "cronie" : undefined;
 }
 

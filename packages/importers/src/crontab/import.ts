@@ -48,7 +48,8 @@ interface Context extends CrontabOptions {
 
 /** The lines of a crontab as CronJobs, in their order. */
 export function importCrontab(text: string, options: CrontabOptions): readonly Entry[] {
-  const { path, user = ownerAt(path), cron = programOf(text, path), folders = [] } = options;
+  const { path, user = ownerAt(path), image, folders = [] } = options;
+  const { cron = programOf(text, path, image) } = options;
   const rules = CRON_RULES[cron ?? "cronie"];
   const { userColumn = rules.isVixie && hasUserColumn(text, path, user) } = options;
   const all = readLines(text, cron ?? "cronie", userColumn);
@@ -80,6 +81,8 @@ export function importCrontab(text: string, options: CrontabOptions): readonly E
     else if (line.schedule === undefined) draft.notes.push(...line.notes.map((one) => one.message));
     else if (checkFields(line, context, draft)) {
       checkProgram(line, { ...context, source }, draft);
+      if (line.written.PATH && !(line.environment?.PATH ?? options.variables?.PATH))
+        draft.leaveOut(DOUBTFUL_PATH);
       convert(line, context, draft);
     }
     return draft;
@@ -221,6 +224,12 @@ function numberTwins(drafts: readonly Draft[]): void {
 
 const AS_AGENT = "it runs as the agent's user; under a root agent, without a name and a home";
 
+const DOUBTFUL_PATH: Obstacle = {
+  message: "some builds of BusyBox use the setting PATH, and others ignore it",
+  options: ["--env PATH=<value>"],
+  accept: "path",
+};
+
 const AT_BOOT: Obstacle = {
   code: "crontab.no-equal",
   message: "@reboot is no time of day, so the line must stay with its machine",
@@ -235,7 +244,8 @@ function betterHelp(diagnostic: Diagnostic): Diagnostic {
   // Removing a field is not enough: programs with six fields also number weekdays differently.
   const help =
     "a crontab has no seconds or year: write a CronJob with this schedule, " +
-    "and set its dialect to the program that ran it, or to cron-parser for supercronic's seconds";
+    "and set its dialect to the program that ran it. For supercronic, remove the last field, " +
+    "which is the year; if six remain, the dialect is cron-parser";
   return { ...error, help };
 }
 

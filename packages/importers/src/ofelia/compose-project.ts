@@ -21,10 +21,11 @@ export const UNKNOWN_PROJECT: Obstacle = {
 };
 
 /** What a file has that only Compose can resolve, if anything. */
-export function needOfCompose(file: unknown): string | undefined {
+export function needOfCompose(file: unknown, isPiped: boolean): string | undefined {
   const services = [...servicesOf(file).values()];
   // The output of `docker compose config` still lists label files and the variables that are unset.
   const isOutput =
+    isPiped &&
     valueAt(file, "name") !== undefined &&
     services.every(({ networks, network_mode, environment, labels }) => {
       return (isPlainMap(networks) || network_mode) && ![environment, labels].some(Array.isArray);

@@ -46,7 +46,7 @@ export function takeVolumes(
     } else if (source !== "") {
       draft.leaveOut({
         message: `the file does not say where the host has the data of ${source}`,
-        help: "import the output of docker compose config, or give its folder",
+        help: "import the output of docker compose --profile '*' config, or give its folder",
         options: [`--volume ${source}=<path>`],
         accept: target,
       });

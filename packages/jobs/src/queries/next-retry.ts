@@ -68,6 +68,8 @@ export interface NextRetryOptions {
 type Ending = Pick<NextRetryOptions, "exitCode" | "reason">;
 
 const OPTIONS = ["failures", "now", "createdAt", "seed", "retryAfterMs", "isPermanent"];
+/** A row of the caller's can have similar names, so a typo of these is not looked for. */
+const ENDING_OPTIONS = ["exitCode", "reason", "earlierFailures"];
 const BACKOFF_FIELDS = ["kind", "delaySeconds", "delaysSeconds", "factor", "maxSeconds", "jitter"];
 
 /** A policy with one of these fields is a whole spec or template, so it may have custom fields. */
@@ -207,7 +209,7 @@ function helpFor(misplaced: string): string {
   return 'write backoff: { kind: "Constant", delaySeconds: 1 }, or use the kind "Exponential"';
 }
 
-const isOption = (name: string): boolean => OPTIONS.includes(name);
+const isOption = (name: string): boolean => [...OPTIONS, ...ENDING_OPTIONS].includes(name);
 
 const namesIn = (map: object): readonly string[] =>
   Object.keys(map).filter((name) => Reflect.get(map, name) !== undefined);

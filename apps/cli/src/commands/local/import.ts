@@ -77,7 +77,7 @@ function addKubernetes(group: Command, surroundings: Surroundings): void {
 
 const importExamples = examples(
   "crontab -l | mesh import crontab - --on host=web-1 --user joe > jobs.yaml",
-  "docker compose config | mesh import compose - > jobs.yaml",
+  "docker compose --profile '*' config | mesh import compose - > jobs.yaml",
   "kubectl get cronjobs -o yaml | mesh import kubernetes - > jobs.yaml",
 );
 
