@@ -359,8 +359,9 @@ function removals(storeAt: StoreAt): void {
       await older.runDue();
       expect([await names(), removed]).toEqual([["added", "old"], []]);
 
-      await older.start();
+      // A stop skips a schedule that a worker is deciding, whose recheck this clock never reaches.
       await newer.stop();
+      await older.start();
       await waitUntil(() => removed.length > 0, "the removal");
       expect(removed).toMatchObject([
         { schedule: "added", message: expect.stringContaining("shop") },
