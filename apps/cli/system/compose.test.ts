@@ -122,14 +122,6 @@ describe.skipIf(compose === "")("with Docker Compose", () => {
     expect(shell(`${advice} --accept new-container`).stdout).toBe(direct.stdout);
   });
 
-  it("a variable that a service takes from the shell must be set", () => {
-    const shell = shellIn({ "compose.yaml": project({ image: "a:1", environment: ["BUCKET"] }) });
-    const { status, stderr } = shell(IMPORT);
-    expect([status, stderr]).toEqual([2, expect.stringContaining("--env BUCKET=<value>")]);
-    const [cronJob] = shell(`${IMPORT} --env BUCKET=eu`).cronJobs();
-    expect(cronJob?.jobTemplate.environment).toEqual({ BUCKET: "eu" });
-  });
-
   it("the standalone program serves too, and .env gives the time zone", () => {
     const ofelia = { image: "mcuadros/ofelia", environment: ["TZ"] };
     const files = {

@@ -89,14 +89,6 @@ function unsetFault(name: string, { place: pointer }: Entry): Fault {
   return { code: "import.compose", severity: "error", pointer, message, help, options };
 }
 
-/** The variables that a service takes from the shell, and that are not set there. */
-const withoutValue = (compose: unknown): readonly string[] =>
-  Object.values<{ environment?: object }>(Object(compose).services ?? {}).flatMap((service) =>
-    Object.entries(service.environment ?? {}).flatMap(([name, value]) =>
-      value === null ? name : [],
-    ),
-  );
-
 /** A setting of the shell or of `.env` that names the project or selects its files. */
 function settingOfCompose(directory: string, env: Variables): string | undefined {
   const path = join(directory, ".env");
@@ -122,11 +114,9 @@ function findCompose(args: readonly string[], cwd: string, variables: Variables)
     const { status, stdout, stderr } = start([...program, ...args], more);
     const names = stderr.matchAll(/(\w+)\\?" variable is not set|required variable (\w+)/g);
     const line = stderr.split("\n").find((one) => !/level=warn|^WARN/.test(one)) ?? "";
-    const compose: unknown = status === 0 ? JSON.parse(stdout) : undefined;
-    const warned = names.map(([, blank, required]) => blank ?? required ?? "");
     return {
-      compose,
-      unset: [...new Set([...warned, ...withoutValue(compose)])].sort(),
+      compose: status === 0 ? (JSON.parse(stdout) as unknown) : undefined,
+      unset: [...new Set(names.map(([, blank, required]) => blank ?? required ?? ""))].sort(),
       // The rest of an error in an env file quotes its line.
       error: hideSecrets(line.replace(/(failed to \w+ .+?(?:: line \d+)?): .*/i, "$1"), "script"),
     };
