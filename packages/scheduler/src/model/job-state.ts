@@ -113,14 +113,8 @@ const parseFacts = once(
   ({ facts }: Pick<JobRecord, "facts">): JobFacts => JSON.parse(facts as string),
 );
 
-/** The Jobs of a backlog often have equal facts, such as only `awaitsDefaults`. */
-let latestFacts: readonly [text: string, facts: JobFacts] | undefined;
-
-export function factsOf(given: Pick<JobRecord, "facts">): JobFacts {
-  if (given.facts === undefined) return {};
-  if (given.facts !== latestFacts?.[0]) latestFacts = [given.facts, parseFacts(given)];
-  return latestFacts[1];
-}
+export const factsOf = (given: Pick<JobRecord, "facts">): JobFacts =>
+  given.facts === undefined ? {} : parseFacts(given);
 
 /** Like `factsOf`, but empty if they are unreadable. */
 export function storedFacts(given: Pick<JobRecord, "facts">): JobFacts {
