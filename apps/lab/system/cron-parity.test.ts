@@ -267,7 +267,8 @@ onEngine("imported crontab lines", () => {
 
   it("finish their background work in a container, and can clean up when cancelled", async () => {
     const home = createHome("image-home");
-    const flags = `--user alice --image ${world.image} --folder ${home} --run-as ${ID}:${ID}`;
+    const user = `--cron debian --user alice --run-as ${ID}:${ID}`;
+    const flags = `${user} --image ${world.image} --folder ${home}`;
     // The run would never end if it waited for the agent, which gpg leaves behind.
     const helper = "#!/bin/sh\ntrap 'echo stopped >helper; exit' TERM; read -r _ <>fifo\n";
     fs.writeFileSync(join(home, "gpg-agent"), helper, { mode: 0o755 });

@@ -176,7 +176,7 @@ describe("the program that ran a crontab", () => {
     ["@daily /a", {}, ASKS],
     ["@daily root /a", {}, "converted"],
     ["@daily /a", { path: "/etc/crontabs/root" }, "converted"],
-    ["@daily /a", withFolders("/srv"), "converted"],
+    ["@daily /a", withFolders("/srv"), ASKS],
   ])("of %j with %j in an image: %s", (text, options, outcome) => {
     const entries = fromCrontab(text, { ...IN_IMAGE, cron: undefined, ...options });
     expect(outcomesOf(entries)).toEqual([outcome]);

@@ -24,7 +24,19 @@ async function imported(argv: readonly string[], stdin = "") {
 describe("a crontab with --folder", () => {
   const line = "0 2 * * * tar czf /var/backups/photos/all.tgz -C /srv/photos .";
   const crontab = (flags: string) =>
-    imported(["crontab", "-", "--no-system", "--image", "tools:1", ...flags.split(" ")], line);
+    imported(
+      [
+        "crontab",
+        "-",
+        "--no-system",
+        "--image",
+        "tools:1",
+        "--cron",
+        "cronie",
+        ...flags.split(" "),
+      ],
+      line,
+    );
 
   it("mounts each at its own path, and prints the offers", async () => {
     const ran = await crontab("--folder /srv/photos/:ro --folder /var/backups --run-as 7:8");

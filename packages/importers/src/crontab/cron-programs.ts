@@ -92,7 +92,6 @@ interface Crontab {
   /** Its lines, trimmed. */
   readonly source: readonly string[];
   readonly image?: string | undefined;
-  readonly folders: readonly unknown[];
 }
 
 /** Leaves out a line that its program reads in its own way, or that needs its program's name. */
@@ -116,7 +115,7 @@ export function checkProgram(line: TimingLine, crontab: Crontab, draft: Draft): 
 }
 
 /** Why a line cannot be imported without the name of its program. */
-function doubtOf(line: TimingLine, { image, folders }: Crontab): string | false {
+function doubtOf(line: TimingLine, { image }: Crontab): string | false {
   const { command = "", input, user, timeZone } = line;
   if (command.includes("\\\\"))
     return "Debian's cron passes one backslash for \\\\, and other programs pass both";
@@ -126,7 +125,5 @@ function doubtOf(line: TimingLine, { image, folders }: Crontab): string | false 
   const isCut = readCharacters(command).at(-1)?.depth !== 0 || /(?:\+|:\/\/)\S*$/.test(command);
   if (input !== undefined && isCut)
     return "Debian's cron and cronie end the command at a % that is not written \\%";
-  // A crontab that gets folders of a host is that host's.
-  const mayBeOfImage = image !== undefined && folders.length === 0;
-  return mayBeOfImage && "the cron programs of images differ in overlaps, settings and days";
+  return image !== undefined && "the cron programs of images differ in overlaps, settings and days";
 }

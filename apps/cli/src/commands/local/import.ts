@@ -86,7 +86,7 @@ const crontabExamples = examples(
   "mesh import crontab /etc/crontab --on host=web-1 --into jobs",
   "crontab -l | mesh import crontab - --on host=web-1 --agent-user | mesh apply -f -",
   "mesh import crontab docker/crontab --image shop:1 --cron supercronic --accept /app",
-  "mesh import crontab backup.cron --image debian:13 --folder /srv/photos:ro --folder /backups",
+  "mesh import crontab backup.cron --image debian:13 --cron debian --folder /srv/photos:ro",
 );
 
 const kubernetesExamples = examples(
