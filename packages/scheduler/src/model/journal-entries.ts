@@ -6,7 +6,7 @@ import type { Instant } from "@mesh/input";
 import type { Round } from "@mesh/jobs/internal";
 import { isCredential } from "../errors/credentials.ts";
 import type { Loss } from "./encoding/lost-values.ts";
-import { storedName } from "./stored-names.ts";
+import { labelOf, storedName } from "./stored-names.ts";
 import type { Outcome } from "./values.ts";
 
 /**
@@ -68,6 +68,8 @@ export interface Entry extends Outcome {
   readonly snoozes?: number;
   /** For a call of `children`: the fingerprints of its Jobs. */
   readonly items?: string;
+  /** For a step whose stored name does not spell its name and key: see `unlabelledOf`. */
+  readonly unlabelled?: { readonly name: string; readonly key?: string };
   /** In format 8, the parts of a step's result that JSON could not store. */
   readonly losses?: readonly (Loss & { readonly isUsable?: true })[];
 }
@@ -111,6 +113,19 @@ export function operationName(
 ): string {
   const keyed = key === undefined ? name : storedName("key", name, key);
   return kind === "step" ? keyed : `${keyed} (${kind})`;
+}
+
+/** A longer key is stored only for a step that has an `undo` function. */
+export const MAX_SPARE_KEY_LENGTH = 1_000;
+
+/** The name and key of a step, which `undo` needs, if its label has cut or changed them. */
+export function unlabelledOf(
+  name: string,
+  key: string | undefined,
+  hasUndo: boolean,
+): Pick<Entry, "unlabelled"> {
+  if (key === undefined || labelOf(`${name} ${key}`) === `${name} ${key}`) return {};
+  return { unlabelled: hasUndo || key.length <= MAX_SPARE_KEY_LENGTH ? { name, key } : { name } };
 }
 
 /** Whether the entry records that a `receive` has timed out. A message is never undefined. */

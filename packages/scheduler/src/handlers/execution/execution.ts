@@ -81,6 +81,8 @@ export interface Steps extends Pick<HandlerContext, "children" | "receive"> {
   noteThrow(): void;
   /** The result of a call that is not made: it stays pending, unless middleware has made it. */
   hold(): Promise<never>;
+  /** Whether a step is running, or its result is being stored. */
+  isWorking(): boolean;
   /** Whether the Job is about to wait. */
   isSuspended(): boolean;
   /** Whether the running code has already run before the Job's last wait. */

@@ -2,9 +2,10 @@ import { type Check, type Instant, mapOf, quote } from "@mesh/input";
 import { backoffLimitOf, checkUnusedDelays, shapesOfRetries } from "@mesh/jobs/internal";
 import { PermanentError } from "../../errors/errors.ts";
 import type { StepContext, StepOptions } from "../../model/handler.ts";
-import { operationName } from "../../model/journal-entries.ts";
+import { operationName, unlabelledOf } from "../../model/journal-entries.ts";
 import { duration, oneStart, startAtOf } from "../../validation/durations.ts";
 import { anyValue, check } from "../../validation/input.ts";
+import { definitionOf } from "../execution/contracts.ts";
 import { SNOOZE } from "../execution/errors.ts";
 import { currentTime } from "../execution/outage.ts";
 import { dueTime } from "./journal.ts";
@@ -64,7 +65,8 @@ export function stepOperation(
           return control.retry(error, whenDue(next, run));
         }
         if (value === SNOOZE) throw value;
-        const fields = { position: control.end() };
+        const hasUndo = Object.hasOwn(Object(definitionOf(execution)).undo ?? {}, name);
+        const fields = { position: control.end(), ...unlabelledOf(name, key, hasUndo) };
         const [json, outcome] = encodeStepResult(journal, name, value);
         // After `complete`, store no step: the handler's transaction decides whether this work
         // counts.

@@ -13,12 +13,14 @@ import { stepRegions, type Watcher } from "./promise-graph.ts";
 import { receiveOperation, receiverOf } from "./receive.ts";
 import { ignoreIfUnhandled, rejectionsOf } from "./rejections.ts";
 import { noteTimerWin } from "./replay.ts";
-import { hasFailed, pendingOf, type StepsState, timingOf } from "./state.ts";
+import { hasFailed, pendingOf, type StepsState, timingOf, workingOf } from "./state.ts";
 import { stepOperation } from "./step.ts";
 import { type Allowance, watchWithHooks } from "./with-hooks.ts";
 import { watchWithoutHooks } from "./without-hooks.ts";
 
 export { saveQuoted } from "./journal.ts";
+export { MAX_ABANDONED_MS } from "./loop.ts";
+export { decodeStepResult } from "./step-results.ts";
 
 export { ignoreIfUnhandled, NOT_WATCHED };
 
@@ -95,6 +97,7 @@ export function createSteps(execution: Execution, dropHandler: StepsState["dropH
       state.thrownTiming = timingOf(state);
     },
     isInert: () => execution.dropReason !== undefined || hasFailed(state),
+    isWorking: () => workingOf(state).length > 0,
     isSuspended: () => loop.suspendedFor !== undefined,
     // A step's function always does new work, and its callbacks may have lost its async context.
     isRepeating: () =>
