@@ -27,7 +27,7 @@ async function atStepTwo() {
 async function expectMigrated({ admin, schema }: Fixture) {
   await admin.query(`select began_at, attempts from ${schema}.pauses, ${schema}.job_view`);
   const { rows } = await admin.query(`select step from ${schema}.steps order by step`);
-  expect(rows.map(({ step }) => step)).toEqual(Array.from({ length: 27 }, (_, i) => i + 1));
+  expect(rows.map(({ step }) => step)).toEqual(Array.from({ length: 28 }, (_, i) => i + 1));
 }
 
 it("replicas wait for pg_dump with a warning, and the tables stay usable", async () => {

@@ -13,8 +13,8 @@ import {
   dropIfInvalid,
   isBuilt,
   isInvalid,
-  largeTableOf,
-  type WithLargeTable,
+  largeTablesOf,
+  type WithLargeTables,
 } from "./migrator/deferred.ts";
 import { migrationLock, migrationStatement, type PostgresMigrations } from "./migrator/script.ts";
 import { lockTables } from "./migrator/table-lock.ts";
@@ -31,7 +31,7 @@ export type BuildDecision =
 const START_SECONDS = 5;
 
 /** Whether a migration has left deferred work. */
-async function hasDeferredWork(exec: Exec, set: WithLargeTable): Promise<boolean> {
+async function hasDeferredWork(exec: Exec, set: WithLargeTables): Promise<boolean> {
   const [row] = await exec(`select ${canFinish(set)} as is_unfinished`, []);
   return row?.is_unfinished === true;
 }
@@ -39,7 +39,7 @@ async function hasDeferredWork(exec: Exec, set: WithLargeTable): Promise<boolean
 /** Claims the next index build, or ends the migration if none is left. It needs a transaction. */
 export async function advance(
   exec: Exec,
-  set: PostgresMigrations & WithLargeTable,
+  set: PostgresMigrations & WithLargeTables,
 ): Promise<BuildDecision> {
   await exec(`select ${migrationLock(set)}`, []);
   // Any catalog read refreshes the session's catalog cache, which may be stale after the lock wait.
@@ -82,7 +82,7 @@ const OLDEST_SNAPSHOT = `select pid from pg_stat_activity
   order by xact_start
   limit 1`;
 
-async function firstMissing(exec: Exec, set: WithLargeTable): Promise<Index | undefined> {
+async function firstMissing(exec: Exec, set: WithLargeTables): Promise<Index | undefined> {
   const indexes = deferredIndexes(set);
   const checks = indexes.map((index) => `${isBuilt(set, index)} as ${index.name}`);
   const [built = {}] = await exec(`select ${checks.join(", ")}`, []);
@@ -90,16 +90,20 @@ async function firstMissing(exec: Exec, set: WithLargeTable): Promise<Index | un
 }
 
 const SEES_ACTIVITY = "select has_table_privilege('pg_stat_activity', 'select') as sees_activity";
+const largeTableIds = (set: WithLargeTables): string =>
+  largeTablesOf(set)
+    .map((table) => `'${table}'::regclass`)
+    .join(", ");
 const HAS_USER = "pid in (select pid from pg_stat_activity where usesysid is not null)";
 
 /**
- * Builds the query for the sessions that may be building an index on the large table. Autovacuum
+ * Builds the query for the sessions that may be building an index on a large table. Autovacuum
  * takes the same lock but yields it, so sessions without a user are excluded. A role that cannot
  * read `pg_stat_activity` waits for autovacuum too.
  */
-const listBuilders = (set: WithLargeTable, seesActivity: boolean): string => `select pid
+const listBuilders = (set: WithLargeTables, seesActivity: boolean): string => `select pid
   from pg_locks
-  where relation = '${largeTableOf(set)}'::regclass and mode = 'ShareUpdateExclusiveLock'
+  where relation in (${largeTableIds(set)}) and mode = 'ShareUpdateExclusiveLock'
     and database = (select oid from pg_database where datname = current_database())
     and ${seesActivity ? HAS_USER : "true"}`;
 
@@ -107,7 +111,7 @@ const listBuilders = (set: WithLargeTable, seesActivity: boolean): string => `se
  * Builds the statement that records the start of a build of the index $1. It returns no row if
  * another process has just recorded one.
  */
-function recordBuild({ schema }: WithLargeTable): string {
+function recordBuild({ schema }: WithLargeTables): string {
   const builds = unfinishedTable(quoteName(schema));
   return `insert into ${builds} (index_name)
     select $1::text
@@ -117,14 +121,16 @@ function recordBuild({ schema }: WithLargeTable): string {
 }
 
 /**
- * Fails unless this role owns the table. Any other role cannot build an index, and its records of
+ * Fails unless this role owns the tables. Any other role cannot build an index, and its records of
  * builds would keep the owner waiting.
  */
-const checkOwner = (set: WithLargeTable): string => `do $$ begin
-    if not pg_has_role(
-      (select relowner from pg_class where oid = '${largeTableOf(set)}'::regclass), 'usage')
-    then
-      raise insufficient_privilege using message = 'must be owner of table ${set.largeTable}';
+const checkOwner = (set: WithLargeTables): string => `do $$
+  declare
+    foreign_table constant text := (select max(relname::text collate "C") from pg_class
+      where oid in (${largeTableIds(set)}) and not pg_has_role(relowner, 'usage'));
+  begin
+    if foreign_table is not null then
+      raise insufficient_privilege using message = 'must be owner of table ' || foreign_table;
     end if;
   end $$`;
 
@@ -132,9 +138,9 @@ const checkOwner = (set: WithLargeTable): string => `do $$ begin
  * Drops the invalid index that an interrupted build has left. A build that is about to commit looks
  * the same, so validity is checked again under the table lock.
  */
-const dropInterrupted = (set: WithLargeTable, index: Index): string => `do $$ begin
+const dropInterrupted = (set: WithLargeTables, index: Index): string => `do $$ begin
     if ${isInvalid(set, index)} then
-      ${lockTables([{ table: largeTableOf(set) }])};
+      ${lockTables([{ table: index.table }])};
       ${dropIfInvalid(set, index)};
     end if;
   end $$`;

@@ -10,39 +10,39 @@ import { isUnfinished, unfinishedTable } from "../schema/schema.ts";
 import type { PostgresMigration } from "../upgrades/upgrade.ts";
 import { lockTables } from "./table-lock.ts";
 
-export interface WithLargeTable {
+export interface WithLargeTables {
   readonly schema: string;
-  /** The table that grows without bound. Its indexes are deferred, except for unique ones. */
-  readonly largeTable: string;
+  /** The tables that grow without bound. Their indexes are deferred, except for unique ones. */
+  readonly largeTables: readonly string[];
   readonly migrations: readonly PostgresMigration[];
 }
 
 /**
- * Up to this size of the large table, all deferred work takes about a second, so it is done in the
+ * Up to this size of the large tables, all deferred work takes about a second, so it is done in the
  * migration's own transaction.
  */
 const SMALL_BYTES = 16_000_000;
 
 /** An SQL condition: deferred work is left, and this release knows all of it. */
-export function canFinish({ schema, migrations }: WithLargeTable): string {
+export function canFinish({ schema, migrations }: WithLargeTables): string {
   const table = `to_regclass('${unfinishedTable(quoteName(schema))}')`;
   return `(${table} is not null
     and coalesce(obj_description(${table}, 'pg_class')::int, 0) <= ${migrations.length})`;
 }
 
 /** An SQL condition: the index exists, and its build has ended. */
-export const isBuilt = (set: WithLargeTable, index: Index): string =>
+export const isBuilt = (set: WithLargeTables, index: Index): string =>
   `exists (select from pg_index
     where indexrelid = to_regclass('${qualifiedName(set, index)}') and indisvalid)`;
 
-/** The large table's name, qualified with its quoted schema. */
-export const largeTableOf = ({ schema, largeTable }: WithLargeTable): string =>
-  `${quoteName(schema)}.${largeTable}`;
+/** The names of the large tables, qualified with their quoted schema. */
+export const largeTablesOf = ({ schema, largeTables }: WithLargeTables): readonly string[] =>
+  largeTables.map((table) => `${quoteName(schema)}.${table}`);
 
 /** The indexes that are built after the last step, in the order of their migrations. */
-export const deferredIndexes = (set: WithLargeTable): readonly Index[] =>
+export const deferredIndexes = (set: WithLargeTables): readonly Index[] =>
   indexesOf(set.migrations).filter(
-    ({ table, isUnique }) => table === largeTableOf(set) && !isUnique,
+    ({ table, isUnique }) => largeTablesOf(set).includes(table) && !isUnique,
   );
 
 /**
@@ -50,7 +50,7 @@ export const deferredIndexes = (set: WithLargeTable): readonly Index[] =>
  * they also create the table that records this.
  */
 export function immediateStatements(
-  set: WithLargeTable,
+  set: WithLargeTables,
   migration: PostgresMigration,
 ): readonly string[] {
   const { statements, backfills } = migration;
@@ -79,15 +79,17 @@ export function immediateStatements(
 }
 
 /** PL/pgSQL that does all deferred work. It blocks writes only if an index is still to be built. */
-export function finishingBlock(set: WithLargeTable, when: "always" | "ifSmall"): string {
-  const table = largeTableOf(set);
-  const isSmall = `pg_relation_size('${table}') < ${SMALL_BYTES}`;
+export function finishingBlock(set: WithLargeTables, when: "always" | "ifSmall"): string {
+  const sizes = largeTablesOf(set).map((table) => `pg_relation_size('${table}')`);
+  const isSmall = `${sizes.join(" + ")} < ${SMALL_BYTES}`;
   const indexes = deferredIndexes(set);
+  const locks = largeTablesOf(set).map((table) => {
+    const built = indexes.filter((one) => one.table === table).map((one) => isBuilt(set, one));
+    return { table, when: `not (${["true", ...built].join(" and ")})` };
+  });
   const statements = [
     `drop table ${unfinishedTable(quoteName(set.schema))}`,
-    `if not (${["true", ...indexes.map((index) => isBuilt(set, index))].join(" and ")}) then
-      ${lockTables([{ table }])};
-    end if`,
+    lockTables(locks),
     ...indexes.map(
       (index) => `if not ${isBuilt(set, index)} then
       ${dropIfInvalid(set, index)};
@@ -102,15 +104,15 @@ export function finishingBlock(set: WithLargeTable, when: "always" | "ifSmall"):
 }
 
 /** An SQL condition: an interrupted concurrent build has left the index unusable. */
-export const isInvalid = (set: WithLargeTable, index: Index): string =>
+export const isInvalid = (set: WithLargeTables, index: Index): string =>
   `to_regclass('${qualifiedName(set, index)}') is not null and not ${isBuilt(set, index)}`;
 
 /**
  * PL/pgSQL that drops the index if an interrupted build left it invalid. The transaction must have
- * locked the large table.
+ * locked the index's table.
  */
-export const dropIfInvalid = (set: WithLargeTable, index: Index): string =>
+export const dropIfInvalid = (set: WithLargeTables, index: Index): string =>
   `if ${isInvalid(set, index)} then drop index ${qualifiedName(set, index)}; end if`;
 
-const qualifiedName = ({ schema }: WithLargeTable, { name }: Index): string =>
+const qualifiedName = ({ schema }: WithLargeTables, { name }: Index): string =>
   `${quoteName(schema)}.${name}`;

@@ -3,10 +3,10 @@ import { revokeDefault } from "../routines/call-privileges.ts";
 import { routines } from "../routines/install.ts";
 import { schemaStatements } from "../schema/schema.ts";
 import { UPGRADES } from "../upgrades/list.ts";
-import type { WithLargeTable } from "./deferred.ts";
+import type { WithLargeTables } from "./deferred.ts";
 import type { PostgresMigrations } from "./script.ts";
 
-export { OLDER_WORKER, STOP_OLDER_WORKERS } from "../upgrades/014-keys.ts";
+export { OLDER_WORKER, STOP_OLDER_WORKERS } from "../upgrades/001-019/014-keys.ts";
 
 /**
  * The order in which an upgrade first tries to lock tables: see `lockTables`. It follows the
@@ -38,12 +38,12 @@ const LOCK_ORDER: readonly string[] = [
 ];
 
 /** The migrations of the scheduler's tables in `schema`. */
-export const schedulerMigrations = (schema: string): PostgresMigrations & WithLargeTable => ({
+export const schedulerMigrations = (schema: string): PostgresMigrations & WithLargeTables => ({
   schema,
   migrationsTable: "steps",
   lockKey: `mesh:${schema}`,
   lockOrder: LOCK_ORDER,
-  largeTable: "jobs",
+  largeTables: ["jobs", "job_data"],
   newTables: schemaStatements(quoteName(schema)),
   migrations: UPGRADES.map((upgrade) => upgrade(quoteName(schema))),
   routines: routines(quoteName(schema)),

@@ -3,7 +3,7 @@ import type { MigrationTarget } from "../../sql/base/migrate.ts";
 import type { Repair } from "../routines/call-privileges.ts";
 import type { Routines } from "../routines/install.ts";
 import type { PostgresMigration } from "../upgrades/upgrade.ts";
-import { finishingBlock, immediateStatements, type WithLargeTable } from "./deferred.ts";
+import { finishingBlock, immediateStatements, type WithLargeTables } from "./deferred.ts";
 import { LOCK_MS, lockTables, type TableLock } from "./table-lock.ts";
 
 /** The migrations of one set of tables. The names must be safe inside a string literal. */
@@ -17,8 +17,8 @@ export interface PostgresMigrations {
   readonly lockTimeoutMs?: number;
   /** The order in which running processes usually take the tables. Others are locked last. */
   readonly lockOrder?: readonly string[];
-  /** The table that grows without bound, if any: see deferred.ts. */
-  readonly largeTable?: string;
+  /** The tables that grow without bound, if any: see deferred.ts. */
+  readonly largeTables?: readonly string[];
   /** The statements that a new database gets in place of all migrations, if any. */
   readonly newTables?: readonly string[] | undefined;
   readonly migrations: readonly PostgresMigration[];
@@ -30,7 +30,7 @@ export interface PostgresMigrations {
 
 /**
  * The `MigrationTarget` for these migrations. It applies the missing steps, but does their deferred
- * index builds and backfills only if the large table is still small. `columns` are
+ * index builds and backfills only if the large tables are still small. `columns` are
  * selected along with the applied step, to save the caller a round trip.
  */
 export function postgresTarget(
@@ -63,8 +63,8 @@ export const migrationStatement = (set: PostgresMigrations): string =>
 export const migrationLock = ({ lockKey }: PostgresMigrations): string =>
   `pg_advisory_xact_lock(hashtext('${lockKey}'))`;
 
-const hasLargeTable = (set: PostgresMigrations): set is PostgresMigrations & WithLargeTable =>
-  set.largeTable !== undefined;
+const hasLargeTables = (set: PostgresMigrations): set is PostgresMigrations & WithLargeTables =>
+  set.largeTables !== undefined;
 
 /** Refuses a first installation in a database that could not store every string. */
 const REQUIRE_UTF8 = `if applied_step = 0 and current_setting('server_encoding') <> 'UTF8' then
@@ -86,7 +86,7 @@ function upgradeStatement(set: PostgresMigrations, finishes: "always" | "ifSmall
     ...installIfStale(set),
   ];
   if (set.repair !== undefined) blocks.push(`  ${set.repair.statement};`);
-  if (hasLargeTable(set)) blocks.push(finishingBlock(set, finishes));
+  if (hasLargeTables(set)) blocks.push(finishingBlock(set, finishes));
   return `do $migration$
 declare
   applied_step int;
@@ -163,7 +163,7 @@ function applyIfPending(
   migration: PostgresMigration,
   step: number,
 ): string {
-  const statements = hasLargeTable(set)
+  const statements = hasLargeTables(set)
     ? immediateStatements(set, migration)
     : migration.statements;
   const recorded = migration.isCompatible ? statements : [...statements, recordSteps(set, step)];

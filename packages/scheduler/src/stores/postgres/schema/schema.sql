@@ -115,6 +115,12 @@ create table mesh.job_data (
   seq bigint generated always as identity,
   primary key (namespace, id, created_at, kind, name)
 );
+-- A statement uses one of these two only if it repeats the condition. With a plain `kind`, stale
+-- statistics would make the planner take them for a lookup by name, and read a whole journal.
+create index job_data_journal on mesh.job_data (namespace, id, created_at, seq)
+  where kind || '' in ('outcome', 'step');
+create index job_data_unread on mesh.job_data (namespace, id, created_at, seq)
+  where kind || '' = 'message' and value <> '';
 
 -- A count is the sum of all rows with its key. The primary key grows with each insert, so inserts
 -- only append to its index, and written_at keeps it unique if the sequence restarts.
@@ -377,7 +383,7 @@ create view mesh.job_view as
 -- Versions
 
 -- The marker of the last upgrade, which identifies the schema when steps is empty.
-create type mesh.has_step_27 as ();
+create type mesh.has_step_28 as ();
 
 -- Stops a process of an older release from changing a schedule. Only a decision or an edit sets
 -- runs, so that process can still end a run. No driver prints a hint, so the message has the advice.
@@ -388,7 +394,7 @@ create function mesh.refuse_older_release() returns trigger language plpgsql as 
       || 'claim Jobs or change schedules: stop it, and start that release instead';
   end $$;
 create trigger refuse_older_release after update of runs on mesh.schedules for each row
-  when (coalesce(nullif(current_setting('mesh.routines_version', true), ''), '0')::int < 18)
+  when (coalesce(nullif(current_setting('mesh.routines_version', true), ''), '0')::int < 20)
   execute function mesh.refuse_older_release();
 
 -- Lets a logical replica ignore a step that its own migration has already recorded. The duplicate

@@ -1,4 +1,4 @@
-import { OLDER_WORKER } from "./014-keys.ts";
+import { OLDER_WORKER } from "./001-019/014-keys.ts";
 import type { PostgresMigration } from "./upgrade.ts";
 
 /** A function body that fails. The advice is in the message, because no driver prints a hint. */

@@ -1,4 +1,4 @@
-import { replaceJobView } from "./011-turns.ts";
+import { replaceJobView } from "./001-019/011-turns.ts";
 import type { PostgresMigration } from "./upgrade.ts";
 
 const firstOf = (field: string): string =>

@@ -1,4 +1,4 @@
-import { dropTriggers, PREVIEW_TRIGGERS } from "./014-keys.ts";
+import { dropTriggers, PREVIEW_TRIGGERS } from "./001-019/014-keys.ts";
 import { refuseOlderClaims } from "./020-fence.ts";
 import type { PostgresMigration } from "./upgrade.ts";
 

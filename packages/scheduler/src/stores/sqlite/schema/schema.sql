@@ -101,6 +101,11 @@ create table mesh_job_data (
   at int not null,
   primary key (namespace, id, created_at, kind, name)
 );
+-- A statement uses one of these two only if it repeats the condition. Both end with the rowid.
+create index mesh_job_data_journal on mesh_job_data (namespace, id, created_at)
+  where kind || '' in ('outcome', 'step');
+create index mesh_job_data_unread on mesh_job_data (namespace, id, created_at)
+  where kind || '' = 'message' and value <> '';
 
 -- Pending and running Jobs are counted together, so that a claim need not update the counts.
 create table mesh_job_counts (
@@ -265,7 +270,7 @@ create table mesh_pauses (
   began_at int
 );
 -- The marker of the last upgrade, which identifies the schema when mesh_steps is empty.
-create index mesh_has_step_20 on mesh_pauses (id);
+create index mesh_has_step_21 on mesh_pauses (id);
 
 -- Background work
 

@@ -20,6 +20,7 @@ import { firstStart } from "./019-first-start.ts";
 import { groupLimits } from "./020-group-limits.ts";
 import { declarations } from "./021-declarations.ts";
 import { notesAndCleanup } from "./022-notes-and-cleanup.ts";
+import { jobDataIndexes } from "./023-job-data-indexes.ts";
 import type { CompatibleMigration, Migration } from "./upgrade.ts";
 
 /**
@@ -47,6 +48,7 @@ export const MIGRATIONS: readonly Migration[] = [
   groupLimits,
   declarations,
   notesAndCleanup,
+  jobDataIndexes,
 ];
 
 /** The migrations that record no step. They run before `lockOut`, as a part of its step. */

@@ -1,5 +1,5 @@
+import type { PostgresMigration } from "../upgrade.ts";
 import { dropPreviousRelease } from "./004-queue.ts";
-import type { PostgresMigration } from "./upgrade.ts";
 
 /** The SQLSTATE that a migration raises while a worker of an incompatible release is running. */
 export const OLDER_WORKER = "MSH03";

@@ -1,5 +1,5 @@
+import type { PostgresMigration } from "../upgrade.ts";
 import { createJobView } from "./004-job-view.ts";
-import type { PostgresMigration } from "./upgrade.ts";
 
 /** Adds the table `turns`, from which claims serve the groups of a queue in round-robin order. */
 export const turns = (schema: string): PostgresMigration => ({

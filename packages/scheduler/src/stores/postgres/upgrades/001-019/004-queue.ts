@@ -1,5 +1,5 @@
+import type { PostgresMigration } from "../upgrade.ts";
 import { createJobView } from "./004-job-view.ts";
-import type { PostgresMigration } from "./upgrade.ts";
 
 /**
  * Gives leases, remote assignments and reservations columns of their own, and indexes waiting Jobs

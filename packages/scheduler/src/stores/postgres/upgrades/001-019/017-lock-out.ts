@@ -1,5 +1,5 @@
+import type { PostgresMigration } from "../upgrade.ts";
 import { isCurrent, OLDER_WORKER, STOP_OLDER_WORKERS } from "./014-keys.ts";
-import type { PostgresMigration } from "./upgrade.ts";
 
 /** The indexes that release 2726143 (preview 4) built, and that no other reads. */
 const UNUSED_INDEXES: readonly string[] = [
