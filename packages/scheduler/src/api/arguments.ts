@@ -67,7 +67,7 @@ const OPTIONS = {
     ),
   },
   whyJob: { namespace },
-  job: { namespace, work },
+  job: { namespace, work, steps: flag },
   retry: { namespace, discardMessage: keyName, force: flag },
   promote: { namespace },
   reschedule: { namespace, startAt: anyValue, delaySeconds: duration, priority },

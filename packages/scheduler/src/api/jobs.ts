@@ -69,6 +69,17 @@ type TypedJob<D> = Omit<JobDetails & JobReports, "result" | "progress"> & {
   readonly progress?: ProgressOf<D> | undefined;
 };
 
+type TypedJobOf<W, D> = TypedJob<0 extends 1 & D ? unknown : D extends keyof W ? W[D] : D>;
+
+/** The options of `job`. */
+interface JobOptions extends InNamespace {
+  /**
+   * With `false`, the steps are not read, so a long Job is as cheap to poll as a short one.
+   * `children` then counts only the children that are still stored.
+   */
+  readonly steps?: boolean | undefined;
+}
+
 /** The scheduler's methods for Jobs. */
 export interface JobCalls<W extends WorkByName> {
   /**
@@ -82,13 +93,23 @@ export interface JobCalls<W extends WorkByName> {
       InputOfDefinition<D>,
     options?: InNamespace & { readonly transaction?: unknown },
   ): Promise<TypedJobView<ResultOf<[ByDefinition<D>] extends [never] ? W[K] : D>>>;
+  /** Returns a Job of `work` without its steps, and with a typed result and progress. */
+  job<D extends Defined | string>(
+    jobId: string,
+    options: JobOptions & { readonly work: D; readonly steps: false },
+  ): Promise<Omit<TypedJobOf<W, D>, "steps"> | undefined>;
   /** Returns a Job with a typed result and progress, or `undefined` unless it is one of `work`. */
   job<D extends Defined | string>(
     jobId: string,
-    options: InNamespace & { readonly work: D },
-  ): Promise<TypedJob<0 extends 1 & D ? unknown : D extends keyof W ? W[D] : D> | undefined>;
+    options: JobOptions & { readonly work: D },
+  ): Promise<TypedJobOf<W, D> | undefined>;
+  /** Returns a Job's status without its steps. */
+  job(
+    jobId: string,
+    options: JobOptions & { readonly steps: false },
+  ): Promise<Omit<JobDetails & JobReports, "steps"> | undefined>;
   /** Returns a Job's status, or `undefined` if it does not exist or is no longer retained. */
-  job(jobId: string, options?: InNamespace): Promise<(JobDetails & JobReports) | undefined>;
+  job(jobId: string, options?: JobOptions): Promise<(JobDetails & JobReports) | undefined>;
   /** Cancels a Job, if a given `transaction` commits. Returns false if it had already finished. */
   cancel(
     jobId: string,
@@ -165,7 +186,7 @@ export function jobCalls<W extends WorkByName>(
       );
       return results.map((result, i) => viewOf(records[i] as JobRecord, result));
     },
-    async job(id: string, options?: InNamespace) {
+    async job(id: string, options?: JobOptions) {
       const key = jobKey("job", id, options);
       const runtime = await ready();
       const { store, definitions } = runtime;
@@ -173,8 +194,8 @@ export function jobCalls<W extends WorkByName>(
       const [found] = await store.mailbox.loadJobs([key]);
       if (found === undefined || (work ?? found.record.work) !== found.record.work)
         return undefined;
-      const { record, mayHaveUnread } = found;
-      return { ...jobDetails(record), ...(await jobReports(store, record, mayHaveUnread)) };
+      const reports = await jobReports(store, found, options?.steps ?? true);
+      return { ...jobDetails(found.record), ...reports };
     },
     async cancel(id, options) {
       const { namespace } = jobKey("cancel", id, options);

@@ -87,9 +87,9 @@ function redactedRuntimes(runtime: Runtime, fields: readonly string[]): Redacted
  */
 export function redactedStore(store: InternalStore, redactor: Redactor): InternalStore {
   const { jobData, mailbox } = store;
-  const read: InternalStore["jobData"]["read"] = async (job, kind) => {
+  const read: InternalStore["jobData"]["read"] = async (job, ...kinds) => {
     const [stored] = await store.loadJobs([job]);
-    return stored ? redactor.entries(stored, await jobData.read(stored, kind)) : [];
+    return stored ? redactor.entries(stored, await jobData.read(stored, ...kinds)) : [];
   };
   const redactAll = async (records: readonly JobRecord[]) => {
     await redactor.prepare(records, "errors");

@@ -41,6 +41,9 @@ export function callsOf(entries: readonly JobDataEntry[]): readonly StoredOperat
     });
 }
 
+export const childrenCreatedBy = ({ kind, result }: StoredOperation): number =>
+  kind === "children" ? Number((result as Created).count) || 0 : 0;
+
 /** What a Job is suspended for at the moment. */
 interface Suspension {
   readonly waits: readonly JobWaitFor[];

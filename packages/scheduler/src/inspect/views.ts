@@ -11,6 +11,7 @@ import { isCronSyntaxError, isTimeZoneError } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import { failureReasonOf, type JobStatus } from "@mesh/jobs";
 import { firstStartsOf } from "@mesh/jobs/internal";
+import { sumOf } from "../model/collections.ts";
 import { decodeValue } from "../model/encoding/decoder.ts";
 import { decodeInput } from "../model/input.ts";
 import { factsOf, parentOf, readJob, startsOf, type WorkState } from "../model/job-state.ts";
@@ -23,7 +24,9 @@ import type { Runtime } from "../runtime/context.ts";
 import { type JobDataEntry, logOf } from "../stores/job-data.ts";
 import type { ListedRun } from "../stores/listing.ts";
 import type { InternalStore } from "../stores/store.ts";
+import type { JobWithMail } from "../stores/waits.ts";
 import { nextRunTimes } from "./next-runs.ts";
+import { callsOf, childrenCreatedBy } from "./step-entries.ts";
 import { type ChildCounts, childCounts, type UnreadView, unreadView } from "./wait-views.ts";
 
 /** A schedule, as listed by `schedules`. */
@@ -336,12 +339,17 @@ export interface JobReports extends UnreadView {
 
 export async function jobReports(
   store: InternalStore,
-  record: JobRecord,
-  mayHaveUnread = true,
+  job: JobWithMail,
+  withSteps: boolean,
 ): Promise<JobReports> {
-  const entries = await store.jobData.read(record);
-  const children = await childCounts(store, record, entries);
-  const unread = await unreadView(store, { record, mayHaveUnread });
+  const { record } = job;
+  const entries = await (withSteps
+    ? store.jobData.read(record)
+    : store.jobData.read(record, "progress", "log"));
+  const created = sumOf(callsOf(entries), childrenCreatedBy);
+  const children =
+    withSteps && created === 0 ? undefined : await childCounts(store, record, created);
+  const unread = await unreadView(store, job);
   return { ...reportsOf(entries), ...(children && { children }), ...unread };
 }
 

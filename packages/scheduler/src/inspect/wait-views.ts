@@ -1,12 +1,9 @@
 // What `job` and `waitFor` say about the messages and children of a Job.
 
-import { sumOf } from "../model/collections.ts";
 import type { JobRecord } from "../model/records.ts";
 import { callPrefixOf } from "../model/waits.ts";
-import type { JobDataEntry } from "../stores/job-data.ts";
 import type { InternalStore } from "../stores/store.ts";
 import type { JobWithMail } from "../stores/waits.ts";
-import { callsOf } from "./step-entries.ts";
 
 /** The part of `job` and `waitFor` about messages. */
 export interface UnreadView {
@@ -34,15 +31,12 @@ export async function unreadView(
   return { unreadMessages: unread.map(({ name, sentAt }) => ({ name, sentAt: new Date(sentAt) })) };
 }
 
-/** Undefined, without a statement, unless the Job's entries show that it has created children. */
+/** Counts the stored children, and the rest of the `created` as deleted. Undefined without any. */
 export async function childCounts(
   { manage }: InternalStore,
   job: JobRecord,
-  entries: readonly JobDataEntry[],
+  created: number,
 ): Promise<ChildCounts | undefined> {
-  const calls = callsOf(entries).filter(({ kind }) => kind === "children");
-  const created = sumOf(calls, ({ result }) => Number(Object(result).count) || 0);
-  if (created === 0) return undefined;
   const parent = { id: job.id, callPrefix: callPrefixOf(job) };
   const { counts } = await manage.tally({ namespace: job.namespace, parent, order: "asc" });
   const { succeeded = 0, failed = 0, cancelled = 0, pending = 0, running = 0 } = counts;
@@ -50,6 +44,7 @@ export async function childCounts(
   const found = succeeded + failed + cancelled + unfinished;
   // The Job may have made another call since its entries were read.
   const total = Math.max(created, found);
+  if (total === 0) return undefined;
   const deleted = total - found;
   return { total, succeeded, failed, cancelled, unfinished, ...(deleted > 0 && { deleted }) };
 }

@@ -80,9 +80,10 @@ export interface EntryWrite {
 
 export interface JobDataStore {
   /**
-   * A Job's entries in the order of their first writes, without outcomes, messages and dependents.
+   * A Job's entries of these kinds, oldest first. The default is all kinds but outcomes, messages
+   * and dependents.
    */
-  read(job: JobRecord, kind?: JobDataEntry["kind"]): Promise<readonly JobDataEntry[]>;
+  read(job: JobRecord, ...kinds: JobDataEntry["kind"][]): Promise<readonly JobDataEntry[]>;
   /** The progress of many Jobs, by `keyText`. Jobs without any are omitted. */
   progress(jobs: readonly JobRecord[]): Promise<ReadonlyMap<string, string>>;
   /** The steps and progress of many Jobs. The value of a large entry is null. */

@@ -1,5 +1,5 @@
 import type { Columns } from "../database.ts";
-import { LARGE_ENTRY_BYTES } from "../job-data.ts";
+import { type JobDataEntry, LARGE_ENTRY_BYTES } from "../job-data.ts";
 import { parentMayRunSql } from "../needed-outcomes.ts";
 import { INDEX_ORDER } from "./base/builder.ts";
 import type { SqlDialect } from "./base/dialect.ts";
@@ -42,10 +42,9 @@ export function jobDataStatements(dialect: SqlDialect) {
   const { asId, among, jsonValues } = dialect;
   const [jobs, data, edges] = [table("jobs"), table("job_data"), table("dependencies")];
   return {
-    /** Reads a Job's entries of the kind $4, or of all kinds if $4 is '', except internal ones. */
-    read: `select kind, name, value, at from ${data}
-      where namespace = $1 and id = $2 and created_at = $3 and $4 in (kind, '')
-        and kind not in ('outcome', 'message', 'dependent')
+    /** Reads a Job's entries. The kinds are literals, so that the index skips all other rows. */
+    read: (kinds: readonly JobDataEntry["kind"][]) => `select kind, name, value, at from ${data}
+      where namespace = $1 and id = $2 and created_at = $3 and kind in ('${kinds.join("', '")}')
       order by ${seq}`,
 
     /** The creation time keeps the scan away from the entries of dependents, which can be many. */

@@ -20,9 +20,11 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
     select<T>(exec, text, [keyRows(keys)]);
   const hasEdges = async () => (await exec(sql.anyEdge, []))[0]?.namespace !== null;
   return {
-    async read({ namespace, id, createdAt }, kind) {
-      const values = [namespace, id, createdAt, kind ?? ""];
-      return (await select<JobDataEntry>(exec, sql.read, values)).map(withDecodedName);
+    async read({ namespace, id, createdAt }, ...kinds) {
+      const text = sql.read(kinds.length > 0 ? kinds : ["attempts", "log", "progress", "step"]);
+      return (await select<JobDataEntry>(exec, text, [namespace, id, createdAt])).map(
+        withDecodedName,
+      );
     },
     async progress(jobs) {
       if (jobs.length === 0) return new Map();
