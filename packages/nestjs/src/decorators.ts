@@ -26,6 +26,8 @@ export interface Declaration {
   readonly schedules: readonly ScheduleOptions[];
   /** The handlers whose `onFailed` it is. */
   readonly onFailedOf?: readonly string[] | undefined;
+  /** The steps that it undoes. */
+  readonly undoOf?: readonly { readonly work: string; readonly step: string }[] | undefined;
 }
 
 /** Injects the `Scheduler`. */
@@ -64,6 +66,19 @@ export function OnFailed(work: string): Decorator {
   return declaring("@OnFailed", ({ schedules, onFailedOf = [] }) => ({
     schedules,
     onFailedOf: [work, ...onFailedOf],
+  }));
+}
+
+/** Makes a method the `undo` function of a step of this handler. It gets an `UndoContext`. */
+export function Undo(work: string, step: string): Decorator {
+  if (typeof work !== "string" || typeof step !== "string") {
+    throw new TypeError(
+      '@Undo takes the names of a handler and a step: write @Undo("trip", "hotel")',
+    );
+  }
+  return declaring("@Undo", ({ schedules, undoOf = [] }) => ({
+    schedules,
+    undoOf: [{ work, step }, ...undoOf],
   }));
 }
 

@@ -1,9 +1,12 @@
-import type { CronJobInput, FailedJob, JobContext } from "@mesh/scheduler";
+import type { CronJobInput, FailedJob, JobContext, UndoContext } from "@mesh/scheduler";
 import { ContextIdFactory, type DiscoveryService, ModuleRef } from "@nestjs/core";
 import { declarationsOf } from "./decorators.ts";
 import type { WorkOption } from "./options.ts";
 
 export type Provider = ReturnType<DiscoveryService["getProviders"]>[number];
+
+/** What a decorated method is called with. */
+type Argument = JobContext | FailedJob | UndoContext;
 
 export interface Discovered {
   readonly work: WorkOption;
@@ -42,20 +45,30 @@ export function discover(providers: readonly Provider[], given: WorkOption = {})
       }
     }
   }
-  for (const provider of providers) addFailureHooks(work, provider);
+  for (const provider of providers) addHooks(work, provider);
   return { work: Object.fromEntries(work), schedules };
 }
 
-function addFailureHooks(work: Map<string, WorkOption[string]>, provider: Provider): void {
-  for (const [method, { onFailedOf = [] }] of declarationsOf(prototypeOf(provider))) {
+function addHooks(work: Map<string, WorkOption[string]>, provider: Provider): void {
+  const definitionOf = (name: string, where: string) => {
+    const known = work.get(name);
+    if (typeof known === "object" && "handler" in known) return known;
+    throw new TypeError(`${where} has no handler: declare it with @Work or defineWork`);
+  };
+  for (const [method, { onFailedOf = [], undoOf = [] }] of declarationsOf(prototypeOf(provider))) {
+    const location = `${String(provider.name)}.${String(method)}`;
     for (const name of onFailedOf) {
-      const where = `@OnFailed("${name}") of ${String(provider.name)}.${String(method)}`;
-      const known = work.get(name);
-      if (typeof known !== "object" || !("handler" in known)) {
-        throw new TypeError(`${where} has no handler: declare it with @Work or defineWork`);
-      }
+      const where = `@OnFailed("${name}") of ${location}`;
+      const known = definitionOf(name, where);
       if (known.onFailed) throw new TypeError(`${where} is the handler's second hook: keep one`);
       work.set(name, { ...known, onFailed: handlerOf(provider, method) });
+    }
+    for (const { work: name, step } of undoOf) {
+      const where = `@Undo("${name}", "${step}") of ${location}`;
+      const known = definitionOf(name, where);
+      if (Object.hasOwn(known.undo ?? {}, step))
+        throw new TypeError(`${where} is the step's second undo function: keep one`);
+      work.set(name, { ...known, undo: { ...known.undo, [step]: handlerOf(provider, method) } });
     }
   }
 }
@@ -91,7 +104,7 @@ function prototypeOf({ isAlias, isFactory, token, metatype, instance }: Provider
 }
 
 function handlerOf(provider: Provider, method: string | symbol) {
-  return async (context: JobContext | FailedJob): Promise<unknown> => {
+  return async (context: Argument): Promise<unknown> => {
     const instance = isSingleton(provider)
       ? provider.instance
       : await resolveFor(provider, context);
@@ -103,7 +116,7 @@ function methodOf(
   provider: Provider,
   instance: Provider["instance"],
   method: string | symbol,
-): (context: JobContext | FailedJob) => unknown {
+): (context: Argument) => unknown {
   const value = instance[method];
   if (typeof value === "function") return value;
   const name = `${String(provider.name)}.${String(method)}`;
@@ -111,7 +124,7 @@ function methodOf(
 }
 
 /** Each attempt is a request of its own, in which `REQUEST` is the context. */
-function resolveFor(provider: Provider, context: JobContext | FailedJob): Promise<unknown> {
+function resolveFor(provider: Provider, context: Argument): Promise<unknown> {
   const moduleRef = provider.host?.getProviderByKey(ModuleRef).instance as ModuleRef;
   const contextId = ContextIdFactory.create();
   moduleRef.registerRequestByContextId(context, contextId);

@@ -4,6 +4,7 @@ export {
   SCHEDULER,
   Schedule,
   type ScheduleOptions,
+  Undo,
   Work,
   type WorkOptions,
 } from "./decorators.ts";

@@ -5,13 +5,14 @@ import type {
   JobContext,
   Scheduler,
   StepContext,
+  UndoContext,
 } from "@mesh/scheduler";
 import { defineWork, RateLimitError } from "@mesh/scheduler";
 import { memoryStore } from "@mesh/scheduler/testing";
 import { type DynamicModule, Inject, Injectable, type Provider, Scope } from "@nestjs/common";
 import { NestFactory, REQUEST } from "@nestjs/core";
 import { beforeEach, expect, it, onTestFinished } from "vitest";
-import { MeshModule, OnFailed, SCHEDULER, Schedule, Work } from "../src/index.ts";
+import { MeshModule, OnFailed, SCHEDULER, Schedule, Undo, Work } from "../src/index.ts";
 
 const seen: unknown[] = [];
 const poll = () => expect.poll(() => seen, { timeout: 20_000 });
@@ -137,6 +138,40 @@ it("calls @OnFailed on its provider, and refuses one without a handler", async (
   await scheduler.enqueue({ work: "mail" });
   await poll().toEqual([1, 2, "alert: failed"]);
   await expect(boot([Alerts])).rejects.toThrow("Alerts.report has no handler");
+});
+
+it("calls @Undo on its provider before @OnFailed, and refuses a second one", async () => {
+  class Trips {
+    readonly verb = "cancel";
+    @Work("trip")
+    async book({ step }: HandlerContext) {
+      await step("hotel", () => "h1");
+      await step("car", () => "c1");
+      throw new Error("declined");
+    }
+
+    @Undo("trip", "hotel")
+    @Undo("trip", "car")
+    cancel({ result }: UndoContext<unknown, string>) {
+      seen.push(`${this.verb} ${result}`);
+    }
+
+    @OnFailed("trip")
+    report() {
+      seen.push("failed");
+    }
+  }
+  class Hotels {
+    @Undo("trip", "hotel")
+    cancel() {}
+  }
+  const { scheduler } = await boot([Trips]);
+  await scheduler.enqueue({ work: "trip", backoffLimit: 0 });
+  await poll().toEqual(["cancel c1", "cancel h1", "failed"]);
+  await expect(boot([Hotels])).rejects.toThrow("Hotels.cancel has no handler");
+  await expect(boot([Trips, Hotels])).rejects.toThrow("the step's second undo function");
+  // @ts-expect-error: the step is missing
+  expect(() => Undo("trip")).toThrow("names of a handler and a step");
 });
 
 it("lets @OnFailed enqueue a Job", async () => {

@@ -61,6 +61,7 @@ export type {
   StepContext,
   StepOptions,
   SucceededAttempt,
+  UndoContext,
   WorkContext,
   WorkContract,
   WorkDefinition,

@@ -117,6 +117,6 @@ function namedJobs(job: JobRecord): readonly JobKey[] {
   const children = messagesOf(job).flatMap((message) =>
     Array.from(message.matchAll(/: the child (.+?) \(jobs\[/g), ([, id = ""]) => id),
   );
-  const reported = storedFacts(job).failure?.id;
+  const { failure, undoes: reported = failure?.id } = storedFacts(job);
   return children.concat(reported ?? []).map((id) => ({ namespace: job.namespace, id }));
 }

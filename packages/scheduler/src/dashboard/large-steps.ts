@@ -4,6 +4,7 @@
 import { parseInPieces } from "../jobs/stored-json.ts";
 import { asField } from "../model/journal-entries.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
+import { formerKindsOf } from "../model/undo-plan.ts";
 import type { Outcome } from "../model/values.ts";
 import { mapPaced, runPaced } from "../runtime/pacing.ts";
 import { isLargeEntry, type ListedValue } from "../stores/job-data.ts";
@@ -52,7 +53,8 @@ export function largeStepReader(
     const key = JSON.stringify([keyText(job), job.createdAt, job.facts, times.sort()]);
     const known = cache.get(key);
     if (known !== undefined) return known;
-    const steps = (await store.jobData.read(job, "step")).filter(isLargeEntry);
+    const former = [...formerKindsOf(job, "undone"), ...formerKindsOf(job, "forgotten")];
+    const steps = (await store.jobData.read(job, "step", ...former)).filter(isLargeEntry);
     const inSteps = await mapPaced(steps, async ({ name, value }) => {
       const outcome = (await runPaced(parseInPieces(value))) as Outcome;
       return secretsIn(asField(name, outcome.value));

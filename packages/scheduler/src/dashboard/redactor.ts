@@ -8,6 +8,7 @@ import { parseInPieces } from "../jobs/stored-json.ts";
 import { storedState, type WorkState } from "../model/job-state.ts";
 import { asField } from "../model/journal-entries.ts";
 import type { JobRecord } from "../model/records.ts";
+import { isFormer } from "../model/undo-plan.ts";
 import type { Scrub } from "../model/values.ts";
 import type { Redactor } from "../runtime/context.ts";
 import { mapPaced, type Paced, runAtOnce, runPaced } from "../runtime/pacing.ts";
@@ -148,7 +149,7 @@ function* maskWhole(record: JobRecord, mask: Mask): Paced<JobRecord> {
 
 function* maskEntry(entry: JobDataEntry, mask: Mask): Paced<JobDataEntry> {
   const stored = JSON.parse(entry.value);
-  const isCut = entry.kind === "step" && isLargeEntry(entry);
+  const isCut = (entry.kind === "step" || isFormer(entry.kind)) && isLargeEntry(entry);
   const field = asField(entry.name, isCut ? beginningOf(stored.value) : stored.value);
   const [value] = Object.values((yield* mask.copy(field)) as object);
   for (const line of stored.lines ?? []) line.text = yield* mask.copy(line.text);

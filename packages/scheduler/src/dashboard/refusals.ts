@@ -1,6 +1,6 @@
 import type { Refusals } from "@mesh/views";
 import { planRetries } from "../manage/retry.ts";
-import { sparedChildren } from "../manage/rewrite.ts";
+import { sparedJobs } from "../manage/rewrite.ts";
 import { isStopping, whyStopping } from "../manage/stopping.ts";
 import { notesOf } from "../model/job-state.ts";
 import { isFinished } from "../model/phase.ts";
@@ -14,7 +14,7 @@ import { rerunRefusal } from "../schedules/manual-runs.ts";
 export async function readRefusals(runtime: Runtime, key: JobKey): Promise<Refusals> {
   const [record] = await runtime.store.loadJobs([key]);
   if (record === undefined || record.status === "pending" || record.status === "running") return {};
-  const spared = await sparedChildren(runtime.store, isFinished(record) ? [record] : []);
+  const spared = await sparedJobs(runtime.store, isFinished(record) ? [record] : []);
   const { refusals, needsForce } = await planRetries(runtime, [record], {});
   return {
     retry: refusals[0],

@@ -11,7 +11,7 @@ import type {
 } from "../model/handler.ts";
 import type { EnqueueOptions, HandlerContext } from "../model/handler-context.ts";
 import { decodeInput } from "../model/input.ts";
-import { factsOf, readJob } from "../model/job-state.ts";
+import { factsOf, notesOf, readJob } from "../model/job-state.ts";
 import { DEFAULT_NAMESPACE, type JobRecord, type JobWrite } from "../model/records.ts";
 import { advanceJob, withResult } from "../model/writes.ts";
 import { EARLIER_IDS, type HandlerCalls, type Repeatable } from "../runtime/context.ts";
@@ -169,13 +169,18 @@ function runIdOf({ namespace, id }: JobRecord): string {
 }
 
 /**
- * A version 8 UUID of what identifies the Job. The derivation must never change: attempts before
- * and after an upgrade need the same key.
+ * A UUID of what identifies the Job, and of how often it was undone. The derivation must never
+ * change: attempts before and after an upgrade need the same key.
  */
-function idempotencyKeyOf(record: JobRecord): string {
+export function idempotencyKeyOf(record: JobRecord): string {
   const { namespace, id, scheduleUid, createdAt } = record;
-  const identity = JSON.stringify([namespace, id, scheduleUid ?? factsOf(record).uid ?? createdAt]);
-  const hex = createHash("sha256").update(identity).digest("hex");
+  const { undoings = [] } = notesOf(record);
+  return uuidOf([namespace, id, scheduleUid ?? factsOf(record).uid ?? createdAt, undoings].flat());
+}
+
+/** A version 8 UUID that only these parts have. */
+export function uuidOf(parts: readonly unknown[]): string {
+  const hex = createHash("sha256").update(JSON.stringify(parts)).digest("hex");
   return hex.replace(/^(.{8})(.{4})(.{3})(.{3})(.{12}).*/, "$1-$2-8$3-8$4-$5");
 }
 

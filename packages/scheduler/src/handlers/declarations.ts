@@ -1,8 +1,9 @@
 import type { FlowLimits } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
+import { hasUndo } from "../model/failure-hook.ts";
 import type { JobDefaults, WorkDefinition } from "../model/handler.ts";
 import { storablePolicy } from "../model/spec.ts";
-import type { Declared, HandlerRecord, WorkerRecord } from "../stores/flow.ts";
+import type { Declared, HandlerRecord, StoredHooks, WorkerRecord } from "../stores/flow.ts";
 
 // The limits and defaults that a worker stores for its handlers and queues, and which worker's
 // version applies if several differ.
@@ -13,11 +14,7 @@ const MAX_CLOCK_SKEW_MS = 60_000;
 /** The limits of queues, by name. */
 export type QueueLimits = Readonly<Record<string, FlowLimits | undefined>>;
 
-/**
- * A handler's stored defaults. They include whether it has `onFailed`, because any process can fail
- * a Job at its deadline, and must then enqueue that hook.
- */
-export type StoredDefaults = JobDefaults & { readonly hasOnFailed?: true };
+export type StoredDefaults = JobDefaults & StoredHooks;
 
 const json = (value: object): string | undefined =>
   JSON.stringify(value).replace(/^\{\}$/, "") || undefined;
@@ -43,10 +40,11 @@ export function ownRecords(
   }
   for (const [work, definition] of definitions) {
     const { defaults, onFailed, queue = work } = definition;
+    const hooks = { hasOnFailed: onFailed && true, hasUndo: hasUndo(definition) || undefined };
     records.set(work, {
       work,
       limits: limitsText(definition) ?? limitsOf(work),
-      defaults: json({ ...storablePolicy(defaults ?? {}), hasOnFailed: onFailed && true }),
+      defaults: json({ ...storablePolicy(defaults ?? {}), ...hooks }),
       queue: shared.has(queue) ? queue : undefined,
     });
   }

@@ -13,7 +13,7 @@ import type { WorkByName } from "../model/handler-context.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { storablePolicy } from "../model/spec.ts";
 import type { Definitions } from "../runtime/context.ts";
-import type { HandlerRecord } from "../stores/flow.ts";
+import type { HandlerRecord, StoredHooks } from "../stores/flow.ts";
 import { isUndeclared, keepOverride, queueDirectory } from "../stores/queue-directory.ts";
 import type { WriteStore } from "../stores/store.ts";
 import { checkRegistration } from "../validation/handlers.ts";
@@ -40,7 +40,7 @@ interface Own {
   readonly work: WorkByName;
   readonly queues: QueueLimits;
   readonly records: readonly HandlerRecord[];
-  readonly hooks: ReadonlySet<string>;
+  readonly hooks: ReadonlyMap<string, StoredHooks>;
   /** The definitions and contracts by name. Handlers that are plain functions are left out. */
   readonly described: ReadonlyMap<string, WorkDefinition | WorkContract>;
   readonly defaults: ReadonlyMap<string, JobDefaults | undefined>;
@@ -51,7 +51,7 @@ function ownOf(work: WorkByName, queues: QueueLimits): Own {
     ([name, given]) => [name, typeof given === "function" ? { handler: given } : given] as const,
   );
   const records = ownRecords(definitions, queues);
-  const hooks = worksWithHook(records);
+  const hooks = hooksByWork(records);
   const entries = Object.entries(work).filter(([, given]) => typeof given === "object");
   const described = new Map(entries as [string, WorkDefinition | WorkContract][]);
   return { work, queues, records, hooks, described, defaults: defaultsByWork(records) };
@@ -72,7 +72,7 @@ export function definitionsOf(
     }
   };
   compose(work);
-  let storedHooks: Own["hooks"] = new Set();
+  let storedHooks: Own["hooks"] = new Map();
   let stored: Own["defaults"] = new Map();
   let directory = queueDirectory(own.records);
   let queueNames = handlersByQueueName(own.records);
@@ -82,7 +82,7 @@ export function definitionsOf(
   const followers = new Set<object>();
   const keep = (records: readonly HandlerRecord[]): undefined => {
     stored = defaultsByWork(records);
-    storedHooks = worksWithHook(records);
+    storedHooks = hooksByWork(records);
     queueNames = handlersByQueueName(complete(records));
     readAt = performance.now();
   };
@@ -113,6 +113,8 @@ export function definitionsOf(
     handlers.has(name) && own.described.get(name)?.defaults !== undefined;
   const defaultsOf: Definitions["defaultsOf"] = (name) =>
     (hasOwnDefaults(name) ? own.defaults : stored).get(name);
+  const hooksOf = (name: string): StoredHooks | undefined =>
+    (handlers.has(name) ? own.hooks : storedHooks).get(name);
   const isKnown = (name: string): boolean =>
     (followers.size > 0 ? handlers.has(name) : hasOwnDefaults(name)) ||
     performance.now() - readAt < (stored.has(name) ? CACHE_MS : UNKNOWN_CACHE_MS);
@@ -181,7 +183,8 @@ export function definitionsOf(
       return () => void followers.delete(follower);
     },
     limitsOf: (name) => JSON.parse(directory.find(name).limits ?? "{}"),
-    hasOnFailed: (name) => (handlers.has(name) ? own.hooks : storedHooks).has(name),
+    hasOnFailed: (name) => hooksOf(name)?.hasOnFailed === true,
+    hasUndo: (name) => hooksOf(name)?.hasUndo === true,
     names: () => [...new Set([...handlers.keys(), ...own.described.keys(), ...stored.keys()])],
     complete,
     queueOf: (name) => directory.find(name).name,
@@ -274,8 +277,8 @@ const handlersByQueueName = (
 const storedDefaultsOf = ({ defaults = "{}" }: HandlerRecord): StoredDefaults =>
   JSON.parse(defaults);
 
-const worksWithHook = (records: readonly HandlerRecord[]): ReadonlySet<string> =>
-  new Set(records.filter((one) => storedDefaultsOf(one).hasOnFailed).map(({ work }) => work));
+const hooksByWork = (records: readonly HandlerRecord[]): Own["hooks"] =>
+  new Map(records.map((record) => [record.work, storedDefaultsOf(record)]));
 
 function defaultsByWork(
   records: readonly HandlerRecord[],
@@ -284,7 +287,7 @@ function defaultsByWork(
     records
       .filter(({ isQueueOnly }) => !isQueueOnly)
       .map((record) => {
-        const { hasOnFailed: _, ...defaults } = storedDefaultsOf(record);
+        const { hasOnFailed: _, hasUndo: __, ...defaults } = storedDefaultsOf(record);
         return [record.work, Object.keys(defaults).length === 0 ? undefined : defaults];
       }),
   );

@@ -2,7 +2,7 @@ import { PermanentError } from "../errors/errors.ts";
 import { errorFrom } from "../errors/stored-error.ts";
 import { readQuoted } from "../jobs/quoted-data.ts";
 import { isContract } from "../model/contract.ts";
-import { hookNameOf } from "../model/failure-hook.ts";
+import { hookNamesOf } from "../model/failure-hook.ts";
 import type { WorkDefinition } from "../model/handler.ts";
 import type {
   AnyHandler,
@@ -15,27 +15,31 @@ import { executionOf } from "./context.ts";
 import { duringOutage } from "./execution/outage.ts";
 import { hookEnqueueCalls } from "./hook-enqueue.ts";
 import { saveQuoted } from "./steps/steps.ts";
+import { undoJob } from "./undo.ts";
 
 /**
- * The handlers by name, without contracts. Adds `NAME.onFailed` for each handler with that hook.
+ * The handlers by name, without contracts. Adds `NAME.onFailed` and `NAME.undo` for each handler
+ * with that hook.
  */
 export function withFailureHooks(work: WorkByName): readonly (readonly [string, AnyHandler])[] {
   const handlers = Object.entries(work).filter(([, given]) => !isContract(given));
-  return (handlers as [string, AnyHandler][]).flatMap(([name, given]) =>
-    typeof given === "function" || given.onFailed === undefined
-      ? [[name, given] as const]
-      : [[name, given] as const, [hookNameOf(name), hookHandler(name, given)] as const],
-  );
+  return (handlers as [string, AnyHandler][]).flatMap(([name, given]) => {
+    if (typeof given === "function") return [[name, given] as const];
+    const hooks = hookNamesOf(name, given).map((hook) => [hook, hookHandler(name, given)] as const);
+    return [[name, given] as const, ...hooks];
+  });
 }
 
 function hookHandler(work: string, definition: WorkDefinition): AnyHandler {
   return async (context: HandlerContext): Promise<unknown> => {
     const { input, namespace, signal, idempotencyKey } = context;
     const execution = executionOf(context);
-    const report = factsOf(execution.record).failure;
-    if (report === undefined) {
-      throw new PermanentError(`${hookNameOf(work)} cannot be enqueued: enqueue ${work} instead`);
+    const { failure: report, undoes } = factsOf(execution.record);
+    if ((report ?? undoes) === undefined) {
+      throw new PermanentError(`${context.work} cannot be enqueued: enqueue ${work} instead`);
     }
+    if (undoes !== undefined) await undoJob(context, definition, undoes);
+    if (report === undefined || definition.onFailed === undefined) return undefined;
     const { id, attempts, reason, exitCode } = report;
     const received = [{ namespace, id, text: report.error }];
     const read = () => readQuoted(execution.runtime.store, received);
@@ -51,6 +55,6 @@ function hookHandler(work: string, definition: WorkDefinition): AnyHandler {
       idempotencyKey,
       ...hookEnqueueCalls(context),
     };
-    return definition.onFailed?.(argument);
+    return definition.onFailed(argument);
   };
 }

@@ -9,7 +9,7 @@ import {
 import { awaitsAttempt, withoutCancellation } from "@mesh/jobs/internal";
 import { jobEvents, withError } from "../model/events.ts";
 import type { JobNotes } from "../model/job-notes.ts";
-import { factsOf, isChild, readJob, taskAt, type WorkState } from "../model/job-state.ts";
+import { factsOf, isChild, notesOf, readJob, taskAt, type WorkState } from "../model/job-state.ts";
 import { isBlocked, isFinished, isLeased, isQueued, isReserved } from "../model/phase.ts";
 import { sleep } from "../model/real-timers.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
@@ -29,7 +29,7 @@ import { isEncodingError, unstorableOutcome } from "../stores/encoding-errors.ts
 import type { WriteStore } from "../stores/store.ts";
 import { archiveAttempts, hasLongHistory } from "./attempts.ts";
 import { unblockDuringPause } from "./blocked-runs.ts";
-import { failsForGood, withFollowUp } from "./follow-up.ts";
+import { mayNeedFollowUp, needsFollowUp, withFollowUp } from "./follow-up.ts";
 import { noteEndedRuns } from "./history-limits.ts";
 
 /** A Job with the event that is to be sent to it. */
@@ -78,7 +78,7 @@ export async function sendEvents(
     let jobs = Array.from(byJob.values(), (items) => advance(items, retention));
     if (jobs.some(retriesRun)) jobs = await withoutRetriesOfRemoved(runtime, jobs);
     if (jobs.some(needsArchive)) jobs = await Promise.all(jobs.map((job) => archive(store, job)));
-    if (jobs.some(({ write }) => failsForGood(write))) jobs = await withHooks(runtime, jobs);
+    if (jobs.some(({ write }) => mayNeedFollowUp(write))) jobs = await withHooks(runtime, jobs);
     const writes = jobs.map(({ write }) => write).filter((write) => write !== undefined);
     let keys: readonly JobKey[];
     try {
@@ -156,9 +156,7 @@ export function prepareEvent(
 ): { readonly write: JobWrite; publish(): void } | undefined {
   if (pending.record.scheduleUid !== undefined) return undefined;
   const job = advance([{ pending, index: 0 }], runtime.retention);
-  const needsHook =
-    failsForGood(job.write) && runtime.definitions?.hasOnFailed(pending.record.work);
-  const write = needsHook || needsArchive(job) ? undefined : job.write;
+  const write = needsFollowUp(runtime, job.write) || needsArchive(job) ? undefined : job.write;
   return write && { write, publish: () => publish(runtime, job, [], runtime.store.now()) };
 }
 
@@ -229,10 +227,10 @@ async function withoutRetriesOfRemoved(
   });
 }
 
-/** Adds the Job that calls `onFailed` to each write that needs it. */
+/** Adds the Job that runs `undo` and `onFailed` to each write that needs it. */
 async function withHooks(runtime: WorkerRuntime, jobs: readonly Advanced[]): Promise<Advanced[]> {
-  const failing = jobs.flatMap(({ write }) => (write && failsForGood(write) ? write.before : []));
-  await runtime.definitions?.refresh(failing.map(({ work }) => work));
+  const ending = jobs.flatMap(({ write }) => (mayNeedFollowUp(write) ? write.before : []));
+  await runtime.definitions?.refresh(ending.map(({ work }) => work));
   return jobs.map((job) => ({ ...job, write: job.write && withFollowUp(runtime, job.write) }));
 }
 
@@ -382,10 +380,10 @@ export const isWorkDone = (
 /**
  * The state that receives the success of a handler whose work is done. That success overrules the
  * cancellation of a child, which a retry of its parent would otherwise repeat. No other cancelled
- * Job runs again, so its cancellation is final.
+ * Job runs again, so its cancellation is final, as is that of a child that is undone.
  */
 export const stateForSuccess = (record: JobRecord): WorkState =>
-  isChild(record) ? withoutCancellation(readJob(record)) : readJob(record);
+  isChild(record) && !notesOf(record).undo ? withoutCancellation(readJob(record)) : readJob(record);
 
 /** The end of the current attempt, as an event of its Job. */
 export function endOf(

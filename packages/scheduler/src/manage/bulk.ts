@@ -22,7 +22,7 @@ import {
   deletion,
   MAX_ROUNDS,
   rewriteJobs,
-  sparedChildren,
+  sparedJobs,
   type WriteOf,
   writesOf,
 } from "./rewrite.ts";
@@ -132,11 +132,11 @@ const orderOf = (verb: BulkVerb): JobScan["order"] => (verb === "cancel" ? "desc
 
 /** A change can skip only a Job that has one of these traits, or that cannot be read. */
 const EXCEPTIONS: Readonly<Record<BulkVerb, readonly JobTrait[]>> = {
-  retry: ["claimed", "doubted", "keyed", "run", "child"],
+  retry: ["claimed", "doubted", "undone", "keyed", "run", "child"],
   cancel: [],
   promote: ["claimed", "unqueued", "snoozed"],
   // The deletion of a failed parent frees its children.
-  delete: ["claimed", "child", "failedParent", "failedDependency"],
+  delete: ["claimed", "undone", "child", "failedParent", "failedDependency"],
 };
 
 /** Whether a store tests all of the filter, so that it can count the Jobs that match. */
@@ -294,7 +294,7 @@ function deleting(
     let left = await withoutAwaited(runtime.store, records);
     // The deletion of a Job can free those below it.
     while (left.length > 0) {
-      const spared = await sparedChildren(runtime.store, left, { counted });
+      const spared = await sparedJobs(runtime.store, left, { counted });
       const free = left.filter((record) => !spared.has(record));
       if (free.length === 0) break;
       count += await remove(free);

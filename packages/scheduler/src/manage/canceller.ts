@@ -1,4 +1,5 @@
 import { unblockDuringPause } from "../jobs/blocked-runs.ts";
+import { mayNeedFollowUp, withFollowUp } from "../jobs/follow-up.ts";
 import { noteEndedRuns } from "../jobs/history-limits.ts";
 import { isSameJob } from "../jobs/transitions.ts";
 import { jobEvents } from "../model/events.ts";
@@ -64,12 +65,14 @@ export function createCanceller(): Canceller {
   };
   return {
     async cancel(runtime, target) {
-      const { store, retention } = runtime;
+      const { store, retention, definitions } = runtime;
       let cancellation: Cancellation | undefined;
-      const isWritten = await writeWithin(store, target, (job) => {
+      const isWritten = await writeWithin(store, target, async (job) => {
         const event = { type: "cancelRequested", at: store.now() } as const;
-        const { transition, write } = advanceJob(job, readJob(job), event, retention);
-        if (write === undefined) return undefined;
+        const { transition, write: plain } = advanceJob(job, readJob(job), event, retention);
+        if (plain === undefined) return undefined;
+        if (mayNeedFollowUp(plain)) await definitions?.refresh([job.work], target.transaction);
+        const write = withFollowUp(runtime, plain);
         const handle = cancellation?.handle ?? store.transactions.track(target.transaction);
         cancellation = { transition, write, handle };
         return write;

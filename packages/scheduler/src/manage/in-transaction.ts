@@ -18,7 +18,7 @@ export interface Target {
 export async function writeWithin(
   store: InternalStore,
   { key, transaction }: Target,
-  writeOf: (record: JobRecord) => JobWrite | undefined,
+  writeOf: (record: JobRecord) => Promise<JobWrite | undefined> | JobWrite | undefined,
   check?: (record: JobRecord) => Promise<void>,
 ): Promise<boolean> {
   for (let round = 0; round < MAX_ROUNDS; round += 1) {
@@ -28,7 +28,7 @@ export async function writeWithin(
       : loadUnreserved(store, [key], transaction));
     if (record === undefined) throw unknownJob(key);
     if (check !== undefined) await check(record);
-    const write = writeOf(record);
+    const write = await writeOf(record);
     if (write === undefined) return false;
     if (await store.jobData.saveWithin(transaction, write)) return true;
   }

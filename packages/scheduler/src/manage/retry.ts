@@ -6,6 +6,7 @@ import { takeTurns } from "../jobs/blocked-runs.ts";
 import { keyHolders } from "../jobs/insert.ts";
 import { followNotices } from "../jobs/notices.ts";
 import { isSameJob, loadUnreserved } from "../jobs/transitions.ts";
+import { openUndoings } from "../jobs/undoing.ts";
 import { reopenedEvent } from "../model/events.ts";
 import { forcedAfter, whyRefused } from "../model/job-notes.ts";
 import {
@@ -127,6 +128,7 @@ export async function planRetries(
     schedules.set(uid, (await store.listSchedules({ uid, limit: 1 }))[0]);
   }
   const endedRuns = await endedRunsOf(store, failed);
+  const undoings = await openUndoings(store, failed);
   const retries: Retry[] = [];
   const refusals: string[] = [];
   let needsForce = 0;
@@ -134,7 +136,7 @@ export async function planRetries(
     const key = keyOf(record);
     const holder = key && holders.get(key);
     const schedule = schedules.get(record.scheduleUid);
-    const write = writeOrRefusal(runtime, record);
+    const write = undoings.get(record)?.reason ?? writeOrRefusal(runtime, record);
     const notes = notesOf(record);
     const doubt = force ? undefined : whyRefused(notes.doubt);
     if (typeof write === "string") {

@@ -1,5 +1,6 @@
 import { isStateError } from "@mesh/jobs";
 import { rangeError } from "../errors/errors.ts";
+import { openUndoings } from "../jobs/undoing.ts";
 import { isChild, parentOf } from "../model/job-state.ts";
 import { isFinished } from "../model/phase.ts";
 import {
@@ -31,10 +32,10 @@ interface DeletionScope {
 }
 
 /**
- * The children that cannot be deleted, each with the reason and what to do. An unfinished parent
- * would take a deleted child for cancelled; `needed-outcomes.ts` has the rule for a retry.
+ * The finished Jobs that cannot be deleted, each with the reason and what to do. An unfinished
+ * parent would take a deleted child for cancelled; `needed-outcomes.ts` has the rule for a retry.
  */
-export async function sparedChildren(
+export async function sparedJobs(
   store: InternalStore,
   records: readonly JobRecord[],
   scope: DeletionScope = {},
@@ -42,6 +43,8 @@ export async function sparedChildren(
   const children = records.filter((record) => isChild(record) && isFinished(record));
   const find = await loadAncestors(store, children, scope);
   const spared = new Map<JobRecord, string>();
+  for (const [job, { status, reason }] of await openUndoings(store, records, scope.transaction))
+    if (status !== "abandoned") spared.set(job, reason);
   for (const child of children) {
     const parent = find(parentKeyOf(child) as JobKey, child);
     if (!parent || isFinished(parent)) continue;
@@ -85,14 +88,14 @@ async function loadAncestors(
   }
 }
 
-/** Throws for a Job that is still stopping, and for a finished child that cannot be deleted. */
+/** Throws for a Job that is still stopping, and for a finished one that cannot be deleted. */
 export async function checkDeletable(
   store: InternalStore,
   records: readonly JobRecord[],
   transaction?: unknown,
 ): Promise<void> {
   checkStopped(store, records);
-  for (const [child, reason] of await sparedChildren(store, records, { transaction }))
+  for (const [child, reason] of await sparedJobs(store, records, { transaction }))
     throw rangeError("conflict", `${child.id} cannot be deleted, because ${reason}`);
 }
 

@@ -8,18 +8,33 @@ import type { JobRecord } from "./records.ts";
 import type { WorkSpec } from "./spec.ts";
 import { keepSecondsOf, type Retention } from "./writes.ts";
 
-// A definition's `onFailed` runs as a Job of its own, which is stored in the same transaction as
-// the failure. So it survives a crash, is retried, and shows in every list like any other Job.
-// A callback would not do, because the process that fails a Job need not have its handler.
+// A definition's `undo` and `onFailed` run as one Job, which is stored in the same transaction as
+// the failure or cancellation. So it survives a crash, is retried, and shows in every list like any
+// other Job. A callback would not do, as the process that ends a Job need not have its handler.
 
 const SUFFIX = ".onFailed";
 
 /** The name of the handler that calls this handler's `onFailed`. */
-export const hookNameOf = (work: string): string => work + SUFFIX;
+const hookNameOf = (work: string): string => work + SUFFIX;
+
+/** The same for `undo`, followed by `onFailed`. A worker without `undo` does not claim it. */
+const undoNameOf = (work: string): string => `${work}.undo`;
 
 /** The inverse of `hookNameOf`, and the name itself for any other handler. */
 export const ownerOfHook = (work: string): string =>
   work.endsWith(SUFFIX) ? work.slice(0, -SUFFIX.length) : work;
+
+export const hasUndo = (definition: { readonly undo?: object | undefined } | undefined): boolean =>
+  Object.keys(definition?.undo ?? {}).length > 0;
+
+/** The names of the handlers that run the hooks of this definition. */
+export const hookNamesOf = (
+  work: string,
+  definition: { readonly undo?: object | undefined; readonly onFailed?: unknown },
+): readonly string[] => [
+  ...(definition.onFailed === undefined ? [] : [hookNameOf(work)]),
+  ...(hasUndo(definition) ? [undoNameOf(work)] : []),
+];
 
 /** The 20 retries take about nine hours. */
 const RETRIES = {
@@ -30,35 +45,46 @@ const RETRIES = {
 /** With a generated id after it, this much of the failed Job's id fits into an id. */
 const MAX_PREFIX = 150;
 
-/** The Job that reports this failure to its handler's `onFailed`. */
+interface HookOptions {
+  readonly uid: string;
+  readonly now: Instant;
+  readonly retention: Retention;
+  readonly undoes?: boolean;
+}
+
+/** The Job that undoes the steps of this finished Job, and reports its failure to `onFailed`. */
 export function hookJobOf(
   state: WorkState,
-  {
-    uid,
-    now,
-    retention,
-  }: { readonly uid: string; readonly now: Instant; readonly retention: Retention },
+  { uid, now, retention, undoes }: HookOptions,
 ): JobRecord {
-  const { id, namespace, spec, reason = "backoffLimit" } = state.job;
+  const { id, namespace, spec, status } = state.job;
+  const hook: WorkSpec = {
+    ...RETRIES,
+    ...copyOfInput(spec),
+    name: undoes ? "undo" : "on-failed",
+    work: undoes ? undoNameOf(spec.work) : hookNameOf(spec.work),
+    // Once it has done its work, the copy of the input is kept no longer than the original.
+    ttlSecondsAfterSucceeded:
+      ttlSecondsOf(spec, status) ?? Math.min(keepSecondsOf(retention, status), 366 * 86_400),
+  };
+  const prefix = id.slice(0, MAX_PREFIX).replace(/\p{Cs}$/u, "");
+  const jobId = `${prefix}-${undoes ? "undo" : "failed"}-${uid}`;
+  return newRecord(createJob(hook, { jobId, namespace, now }), {
+    failure: status === "failed" ? reportOf(state) : undefined,
+    undoes: undoes ? id : undefined,
+  });
+}
+
+function reportOf(state: WorkState): FailureReport {
+  const { id, reason = "backoffLimit" } = state.job;
   const { exitCode } = currentTask(state);
-  const failure: FailureReport = {
+  return {
     id,
     attempts: startsOf(state).count,
     reason,
     error: errorTextOf(state),
     exitCode: exitCode === 1 ? undefined : exitCode || undefined,
   };
-  const hook: WorkSpec = {
-    ...RETRIES,
-    ...copyOfInput(spec),
-    name: "on-failed",
-    work: hookNameOf(spec.work),
-    // Once it has done its work, the copy of the input is kept no longer than the original.
-    ttlSecondsAfterSucceeded:
-      ttlSecondsOf(spec, "failed") ?? Math.min(keepSecondsOf(retention, "failed"), 366 * 86_400),
-  };
-  const jobId = `${id.slice(0, MAX_PREFIX).replace(/\p{Cs}$/u, "")}-failed-${uid}`;
-  return newRecord(createJob(hook, { jobId, namespace, now }), { failure });
 }
 
 /** The codes with which a handler's signal is aborted for the same causes. */

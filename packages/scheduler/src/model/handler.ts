@@ -27,7 +27,10 @@ export interface WorkContext<Input = unknown> {
 
 /** The context without the calls that create and await other Jobs: see `HandlerContext`. */
 export interface JobContext<Input = unknown> extends WorkContext<Input> {
-  /** A UUID that all attempts of this Job share and no other Job has, even if its id is reused. */
+  /**
+   * A UUID that all attempts of this Job share and no other Job has, even if its id is reused. A
+   * retry after `undo` has a new one.
+   */
   readonly idempotencyKey: string;
   /** The name of the handler. */
   readonly work: string;
@@ -189,6 +192,34 @@ export interface WorkDefinition<Input = unknown, Result = unknown, Given = Input
    * any worker had its handler, it runs when the first one starts, if the Job is still retained.
    */
   onFailed?(job: FailedJob<Given>): unknown;
+  /**
+   * A function for each step that can be taken back, by the step's name. Once the Job has failed
+   * for good or is cancelled, they run for the steps that have succeeded: newest first, one at a
+   * time and at least once, with the retries of `onFailed` and before that hook. A `retry` then
+   * starts at the earliest undone step.
+   */
+  readonly undo?: Readonly<Record<string, UndoFunction<Input>>> | undefined;
+}
+
+/** Declared as a method, so that a definition with a typed input is still a definition. */
+type UndoFunction<Input> = { undo(this: void, step: UndoContext<Input>): unknown }["undo"];
+
+/** The argument of an `undo` function. Give `Result` to type what the step has returned. */
+// biome-ignore lint/suspicious/noExplicitAny: no type connects a step's name with its result
+export interface UndoContext<Input = unknown, Result = any> {
+  /** The id of the Job that has failed or was cancelled. */
+  readonly id: string;
+  readonly namespace: string;
+  /** As the handler got it: the output of the schema. */
+  readonly input: Input;
+  /** The stored result of the step. */
+  readonly result: Result;
+  /** The step's option `key`. */
+  readonly key: string | undefined;
+  /** A UUID that only the calls for this result of this step share. */
+  readonly idempotencyKey: string;
+  /** Aborts when another worker is to go on undoing, or the undoing itself is cancelled. */
+  readonly signal: AbortSignal;
 }
 
 /** A definition without its handler, which `defineWork` returns for one. */

@@ -1,5 +1,6 @@
 // A *note* is what one write of a Job tells its next reader. Notes are stored in the `history`
-// column beside the Job's state, and its next transition drops all but `forced`.
+// column beside the Job's state, and its next transition drops all but `forced` and
+// `undoings`.
 
 import { type Instant, quote } from "@mesh/input";
 import type { Refusals } from "@mesh/jobs/internal";
@@ -16,6 +17,10 @@ export interface JobNotes {
   readonly forced?: { readonly repeats?: number | undefined } | undefined;
   /** For a child that was cancelled while it was prefetched: a result may arrive until then. */
   readonly reservedUntil?: Instant | undefined;
+  /** For a finished Job: the Job that undoes its steps. */
+  readonly undo?: { readonly jobId: string; readonly isDone?: true } | undefined;
+  /** How often steps of the Job were undone. It is part of the Job's `idempotencyKey`. */
+  readonly undoings?: number | undefined;
 }
 
 /** Why a retry without `force` is refused, and both ways on. After other doubts it fails again. */

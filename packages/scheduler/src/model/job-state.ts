@@ -49,6 +49,8 @@ export interface JobFacts {
   readonly parent?: ParentLink | undefined;
   /** Set for a Job that calls `onFailed`. */
   readonly failure?: FailureReport | undefined;
+  /** The id of the Job whose steps it undoes. */
+  readonly undoes?: string | undefined;
   /** A control plane keeps the Job beyond `keepDays`, unless it has a TTL of its own. */
   readonly isKept?: true | undefined;
   /** The attempt that was active in a backup which a control plane has restored. */
@@ -273,6 +275,12 @@ type StoredHistory = Pick<WorkState, "job" | "tasks"> & { readonly notes: JobNot
 /** A note is the first field of a history, so most histories need not be parsed. */
 export const notesOf = ({ history }: Pick<JobRecord, "history">): JobNotes =>
   /^\{"(snooze|job)"/.test(history ?? "") ? {} : (storedState({ history }).notes ?? {});
+
+/** The id of the Job that has yet to undo this Job's steps. */
+export function undoerOf(job: Pick<JobRecord, "history">): string | undefined {
+  const { undo } = notesOf(job);
+  return undo?.isDone ? undefined : undo?.jobId;
+}
 
 /** Undefined unless the Job's last execution ended with a `RateLimitError`. */
 export const refusalsOf = (job: Pick<JobRecord, "history">): Refusals | undefined =>

@@ -68,6 +68,24 @@ export const orderOf = ({ position }: Failure): number => position.order;
 export const segmentName = (series: "errors" | "failures", index: number): string =>
   storedName("error", series, `${index}`);
 
+/** The new values of the segments, without the failures from the sequence number `cut` on. */
+export function segmentsBefore(
+  cut: number,
+  entries: ReadonlyMap<string, Entry>,
+): readonly { readonly name: string; readonly value: string }[] {
+  const changed: { name: string; value: string }[] = [];
+  for (const series of ["errors", "failures"] as const) {
+    for (let index = 0; entries.has(segmentName(series, index)); index += 1) {
+      const name = segmentName(series, index);
+      const segment = entries.get(name)?.value as Segment;
+      const failures = segment.failures.filter((one) => orderOf(one) < cut);
+      const forgotten = segment.forgotten?.filter((order) => order < cut);
+      changed.push({ name, value: JSON.stringify({ value: { ...segment, failures, forgotten } }) });
+    }
+  }
+  return changed;
+}
+
 /** The stored failures that no segment has forgotten, each with whether its round has ended. */
 export function readFailures(state: WorkState, entryOf: (name: string) => Entry | undefined) {
   const read = (series: "errors" | "failures"): Segment[] => {

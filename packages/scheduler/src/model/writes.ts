@@ -253,18 +253,20 @@ export function withResult(
   return { ...write, next: { ...write.next, result } };
 }
 
-/** Replaces the notes of the Job that the write stores, but keeps `forced`. */
+/** Replaces the notes of the Job that the write stores, but keeps `forced` and those of undo. */
 export function withNotes<Write extends JobWrite | undefined>(
   write: Write,
   notes: JobNotes | undefined,
 ): Write {
   if (notes === undefined || write?.next?.history === undefined) return write;
-  const { job, tasks, snooze, forced } = JSON.parse(write.next.history);
+  const { job, tasks, snooze, forced, undo, undoings } = JSON.parse(write.next.history);
   const history = historyText(
     { v: 1, job: { ...job, snooze }, tasks },
     {
       ...notes,
       forced: notes.forced ?? forced,
+      undo: notes.undo ?? undo,
+      undoings: notes.undoings ?? undoings,
     },
   );
   return { ...write, next: { ...write.next, history } };
@@ -327,6 +329,7 @@ function nextRecord(
   const delayedTo = until ?? now + Math.max(0, (notBefore ?? -Infinity) - job.updatedAt);
   const startable = assignable && Math.min(assignable, Math.max(delayedTo, now));
   const startAt = remainingStartOf(record, state);
+  const { forced, undoings } = notesOf(record);
   return {
     ...base,
     ...(isOnWorker
@@ -335,7 +338,7 @@ function nextRecord(
     worker: isOnWorker ? record.worker : undefined,
     claimedAt: undefined,
     endedAt: undefined,
-    history: historyText(state, isTerminalJob(status) ? {} : { forced: notesOf(record).forced }),
+    history: historyText(state, isTerminalJob(status) ? { undoings } : { forced, undoings }),
   };
 }
 

@@ -180,6 +180,8 @@ export interface Definitions {
   ): Promise<unknown> | undefined;
   /** Whether the handler has `onFailed`, in this process or else as its workers declared it. */
   hasOnFailed(work: string): boolean;
+  /** The same for `undo`. */
+  hasUndo(work: string): boolean;
   names(): readonly string[];
   /** The stored records, and this process's own for what no worker has declared. */
   complete(stored: readonly HandlerRecord[]): readonly HandlerRecord[];

@@ -11,7 +11,7 @@ import {
   type TurnChange,
   takeTurns,
 } from "../jobs/blocked-runs.ts";
-import { withFollowUp } from "../jobs/follow-up.ts";
+import { mayNeedUndo, withFollowUp } from "../jobs/follow-up.ts";
 import { endOf } from "../jobs/transitions.ts";
 import type { RecordedOutcome, SchedulerEvent } from "../model/events.ts";
 import { jobEvents, outcomesOf } from "../model/events.ts";
@@ -66,11 +66,12 @@ export function decideFacts(
   const { decision, aheadUntil, ...repair } = decideNow(runtime, facts, { now, active, since });
   const { schedule } = decision;
   const stops = new Set(decision.stopRunIds);
-  const runsNow = updates.map((run) =>
-    stops.has(run.before.id)
-      ? advance(runtime, run, { type: stopRequest(decision), at: now })
-      : run,
-  );
+  const runsNow = updates.map((run) => {
+    if (!stops.has(run.before.id)) return run;
+    // A deletion would take the run's steps with it.
+    const type = mayNeedUndo(runtime, run.before) ? "cancelRequested" : stopRequest(decision);
+    return advance(runtime, run, { type, at: now });
+  });
   const events = runsNow.flatMap((run) => run.events);
   const stopped = runsNow.flatMap(({ write }) => (write ? withFollowUp(runtime, write) : []));
   // The decision would also stop the blocked runs that are not loaded, so stop all of those first.

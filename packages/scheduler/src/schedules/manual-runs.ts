@@ -39,6 +39,7 @@ import { stateOf } from "../model/schedule.ts";
 import { DEFAULTED, type EnqueuedSpec } from "../model/spec.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { randomId } from "../runtime/ids.ts";
+import type { StoredHooks } from "../stores/flow.ts";
 import { templateOf } from "./decide.ts";
 import { editSchedule } from "./edit.ts";
 
@@ -186,9 +187,9 @@ export function repeatNames(id: string, count: number): readonly string[] {
 /** A new Job with the work of one that no schedule made. */
 export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<string> {
   const { id, namespace } = record;
-  // An earlier release copies `hasOnFailed` into a spec, with the stored defaults of its handler.
-  const stored = givenSpecOf(record) as EnqueuedSpec & { readonly hasOnFailed?: true };
-  const { name, hasOnFailed, unchecked, given = DEFAULTED, ...job } = decodeInput(stored);
+  // An earlier release copies the flags of hooks into a spec, with its handler's stored defaults.
+  const stored = givenSpecOf(record) as EnqueuedSpec & StoredHooks;
+  const { name, hasOnFailed, hasUndo, unchecked, given = DEFAULTED, ...job } = decodeInput(stored);
   const { store } = runtime;
   const { unique, debounce, failure } = factsOf(record);
   if (mayLackDependencies(record)) {

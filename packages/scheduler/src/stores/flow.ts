@@ -9,6 +9,15 @@ import type { NewEdge } from "./job-data.ts";
 // store only keeps this data, and `@mesh/concurrency` decides which Jobs may start.
 
 /**
+ * The hooks that are stored among a handler's defaults, because any process can fail or cancel a
+ * Job, and must then enqueue them.
+ */
+export interface StoredHooks {
+  readonly hasOnFailed?: true;
+  readonly hasUndo?: true;
+}
+
+/**
  * The stored definition of a handler or a queue, as declared by the live worker that has
  * precedence. Its limits and defaults are JSON.
  */

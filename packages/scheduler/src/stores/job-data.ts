@@ -2,6 +2,7 @@ import type { Instant } from "@mesh/input";
 import type { Dependency } from "@mesh/jobs/internal";
 import { sumOf } from "../model/collections.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
+import type { FormerKind } from "../model/undo-plan.ts";
 
 // The part of a store that keeps a Job's data outside its row: steps, progress, logs and
 // dependencies. That data is deleted with the Job.
@@ -11,7 +12,9 @@ import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
  * progress and for the handler's log have an empty name.
  */
 export interface JobDataEntry {
-  readonly kind: "step" | "progress" | "log" | "attempts" | "outcome" | "message" | "dependent";
+  readonly kind:
+    | ("step" | "progress" | "log" | "attempts" | "outcome" | "message" | "dependent")
+    | FormerKind;
   readonly name: string;
   /** JSON. */
   readonly value: string;
@@ -78,6 +81,13 @@ export interface EntryWrite {
   readonly entry: JobDataEntry;
 }
 
+/** A change of the entry with this kind and name. Without `to`, the entry is deleted. */
+export interface EntryEdit extends Pick<JobDataEntry, "kind" | "name"> {
+  readonly to?: JobDataEntry["kind"];
+  readonly value?: string;
+  readonly at?: Instant;
+}
+
 export interface JobDataStore {
   /**
    * A Job's entries of these kinds, oldest first. The default is all kinds but outcomes, messages
@@ -86,7 +96,7 @@ export interface JobDataStore {
   read(job: JobRecord, ...kinds: JobDataEntry["kind"][]): Promise<readonly JobDataEntry[]>;
   /** The progress of many Jobs, by `keyText`. Jobs without any are omitted. */
   progress(jobs: readonly JobRecord[]): Promise<ReadonlyMap<string, string>>;
-  /** The steps and progress of many Jobs. The value of a large entry is null. */
+  /** The steps, also former ones, and progress of many Jobs. A large value is null. */
   values(jobs: readonly JobKey[]): Promise<readonly ListedValue[]>;
   /** The children of many Jobs that have failed or were cancelled. */
   failedChildren(jobs: readonly JobKey[]): Promise<readonly (JobKey & { parentId: string })[]>;
@@ -107,6 +117,11 @@ export interface JobDataStore {
   tryWriteSteps(writes: readonly EntryWrite[]): Promise<readonly boolean[]>;
   /** The same for `writeReport`. */
   tryWriteReports(writes: readonly EntryWrite[]): Promise<readonly boolean[]>;
+  /**
+   * Applies all edits and returns how many entries were updated. Undefined, and applies none, if
+   * the Job has changed since it was read.
+   */
+  edit(job: JobRecord, edits: readonly EntryEdit[]): Promise<number | undefined>;
   /** Updates a Job in a caller's open transaction. False after a version conflict. */
   saveWithin(transaction: unknown, write: JobWrite): Promise<boolean>;
   /** The `keys` whose Job is pending or running. */

@@ -207,6 +207,8 @@ export type JobTrait =
   | "snoozed"
   /** It has failed, and its retry may need `force`. */
   | "doubted"
+  /** Its steps are being undone, or were. */
+  | "undone"
   /** It has a unique or debounce key. */
   | "keyed"
   /** It is a schedule's run. */

@@ -4,7 +4,7 @@ import type { Check, Diagnostic } from "@mesh/input";
 import { isPlainMap, listOf, mapOf, problem, quote } from "@mesh/input";
 import { createJob, type JobSpecError } from "@mesh/jobs";
 import { isContract } from "../model/contract.ts";
-import { ownerOfHook } from "../model/failure-hook.ts";
+import { hookNamesOf } from "../model/failure-hook.ts";
 import type { RegisterOptions, WorkDefinition } from "../model/handler.ts";
 import type { WorkByName } from "../model/handler-context.ts";
 import { storablePolicy } from "../model/spec.ts";
@@ -64,11 +64,12 @@ const implementsContract = (added: unknown, known: unknown): boolean =>
   isContract(known) && !isContract(added) && Object(added)["~contract"] === known["~contract"];
 
 function hookNames(work: unknown, pointer: string, problems: Diagnostic[]): void {
-  for (const name of Object.keys(work ?? {})) {
-    const owner = ownerOfHook(name);
-    if (owner === name || Object(work)[owner]?.onFailed === undefined) continue;
-    const taken = `is the name under which onFailed of ${owner} runs`;
-    problems.push(problem("name.invalid", `${pointer}/${name}`, taken, { help: "rename it" }));
+  for (const [owner, given] of Object.entries(work ?? {})) {
+    for (const name of hookNamesOf(owner, Object(given))) {
+      if (!Object.hasOwn(work as object, name)) continue;
+      const taken = `is the name under which ${name.slice(owner.length + 1)} of ${owner} runs`;
+      problems.push(problem("name.invalid", `${pointer}/${name}`, taken, { help: "rename it" }));
+    }
   }
 }
 
@@ -89,6 +90,7 @@ function definition(value: unknown, pointer: string, problems: Diagnostic[]): vo
     onSucceeded: callable,
     onError: callable,
     onFailed: callable,
+    undo,
     defaults: mapOf({}, defaultFields),
   })({ ...Object(value), "~contract": undefined }, pointer, problems);
   problems.push(...checkFlowLimits({ concurrency, rateLimit, ordered }, pointer));
@@ -117,6 +119,18 @@ function messages(value: unknown, pointer: string, problems: Diagnostic[]): void
   for (const [name, given] of Object.entries(value)) {
     keyName(name, pointer, problems);
     schema(given, `${pointer}/${name}`, problems);
+  }
+}
+
+function undo(value: unknown, pointer: string, problems: Diagnostic[]): void {
+  if (!isPlainMap(value)) {
+    const details = { found: quote(value), help: "write undo: { hotel: cancelBooking }" };
+    problems.push(problem("shape.type", pointer, "must be a map of functions by step", details));
+    return;
+  }
+  for (const [name, given] of Object.entries(value)) {
+    keyName(name, pointer, problems);
+    callable(given, `${pointer}/${name}`, problems);
   }
 }
 

@@ -2,6 +2,7 @@ import { currentTask } from "@mesh/jobs";
 import { attemptLimits, crashIsolationMs, startWindowMs, ttlSecondsOf } from "@mesh/jobs/internal";
 import { execute } from "../handlers/execute.ts";
 import { type Execution, hasEnded } from "../handlers/execution/execution.ts";
+import { MAX_ABANDONED_MS } from "../handlers/steps/steps.ts";
 import type { AttemptEnding } from "../jobs/transitions.ts";
 import { endOf, isSameJob, isStartedAnew, sendEvents } from "../jobs/transitions.ts";
 import { firstSuccessEvent, jobEvent } from "../model/events.ts";
@@ -12,7 +13,7 @@ import { inNeutralContext } from "../model/neutral-context.ts";
 import type { JobRecord } from "../model/records.ts";
 import { stateOf } from "../model/schedule.ts";
 import { firstSuccess, keepSecondsOf } from "../model/writes.ts";
-import { MAX_TIMER_MS, waitAtMost } from "../runtime/clock.ts";
+import { MAX_TIMER_MS, sleep, waitAtMost } from "../runtime/clock.ts";
 import { callOnError, callOnSucceeded, recordAfter } from "./attempt-hooks.ts";
 import { catchUp, needsCatchUp } from "./catch-up.ts";
 import { recordExecution } from "./pace.ts";
@@ -346,6 +347,7 @@ async function endGrace(execution: ActiveExecution, reason: string): Promise<voi
   const abandonFor = abandonCauseOf(execution);
   if (abandonFor === undefined) return;
   if (abandonFor === "cancelled" && (await mustAwaitEnd(execution))) return;
+  await awaitStepsToUndo(execution);
   if (hasEnded(execution) || execution.isReleased) return;
   const graceSeconds = worker.graceMs / 1000;
   finish(execution, {
@@ -353,6 +355,20 @@ async function endGrace(execution: ActiveExecution, reason: string): Promise<voi
     reason: abandonFor === "deadline" ? "deadlineExceeded" : "unknown",
     message: `abandoned: ${reason}, and the handler ignored its signal for ${graceSeconds} s`,
   });
+}
+
+/** How often an execution that has outlasted its grace period is checked for running steps. */
+const STEP_POLL_MS = 100;
+
+/** Waits for the running steps of a handler with `undo`, because only a stored step is undone. */
+async function awaitStepsToUndo(execution: ActiveExecution): Promise<void> {
+  const { worker, runtime, record } = execution;
+  if (!runtime.definitions?.hasUndo(record.work)) return;
+  const end = worker.clock.elapsed() + MAX_ABANDONED_MS;
+  const isOwn = (): boolean =>
+    !hasEnded(execution) && !execution.isReleased && abandonCauseOf(execution) !== "takenOver";
+  while (isOwn() && execution.steps?.isWorking() && worker.clock.elapsed() < end)
+    await sleep(worker.clock, STEP_POLL_MS);
 }
 
 /**

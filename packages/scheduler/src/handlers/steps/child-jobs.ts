@@ -13,10 +13,11 @@ import {
 } from "../../jobs/child-records.ts";
 import { matchEdited } from "../../jobs/edited-children.ts";
 import { checkNoCycle } from "../../jobs/ordered-children.ts";
+import { openUndoings } from "../../jobs/undoing.ts";
 import type { EnqueuedJob } from "../../model/enqueued-job.ts";
 import { reopenedEvent } from "../../model/events.ts";
 import { forcedAfter, whyRefused } from "../../model/job-notes.ts";
-import { notesOf, requestedDeadlineOf } from "../../model/job-state.ts";
+import { notesOf, requestedDeadlineOf, undoerOf } from "../../model/job-state.ts";
 import type { Created } from "../../model/journal-entries.ts";
 import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import { callPrefixOf } from "../../model/waits.ts";
@@ -125,6 +126,8 @@ export async function runAgain(list: List, created: Created): Promise<Obstacle |
     const taken = await checked(list, () => describeTakenKey(store, parent, failed));
     if (taken !== undefined) return { reason: taken };
     const writes = failed.flatMap((child) => {
+      // The child may have stopped since it was checked.
+      if (undoerOf(child) !== undefined) return [];
       const deadlineSeconds = requestedDeadlineOf(child);
       const event = {
         type: "retryRequested",
@@ -161,7 +164,7 @@ const isForced = ({ record }: Execution): boolean => notesOf(record).forced !== 
 const PAGE = 100;
 const STOPPING: Obstacle = { reason: "a cancelled child must run again, and has not stopped yet" };
 
-/** Looks at all children before any is reopened. Throws if one of them needs `force`. */
+/** Looks at all children before any is reopened. Throws if one of them cannot be retried. */
 async function checkReopening(
   { execution, label }: List,
   pages: readonly (readonly JobKey[])[],
@@ -169,13 +172,17 @@ async function checkReopening(
   const { store } = execution.runtime;
   let until = 0;
   for (const page of pages) {
-    for (const child of await duringOutage(execution, () => store.loadJobs(page))) {
+    const children = await duringOutage(execution, () => store.loadJobs(page));
+    const undoings = await duringOutage(execution, () => openUndoings(store, children));
+    for (const child of children) {
+      const undoing = undoings.get(child);
+      if (undoing?.status === "active") return { reason: `the child ${child.id} is being undone` };
       const { doubt, reservedUntil = 0 } = notesOf(child);
       until = Math.max(until, reservedUntil);
-      const why = !isForced(execution) && whyRefused(doubt);
+      const why = undoing?.reason ?? (!isForced(execution) && whyRefused(doubt));
       if (!why) continue;
       const message = `${label}: the child ${child.id} was not retried: ${why}`;
-      throw fatal(new PermanentError(message), doubt);
+      throw fatal(new PermanentError(message), undoing ? undefined : doubt);
     }
   }
   const reason = "a worker had prefetched a cancelled child, and may still report its result";

@@ -10,10 +10,18 @@ export const EDGE: Columns = [...JOB_KEY, ["afterId", "after_id", "text"]];
 export const NEW_EDGE: Columns = [...EDGE, ["hasSucceeded", "has_succeeded", "boolean"]];
 export const JOB_STATUS: Columns = [...JOB_KEY, ["status", "status", "text"]];
 
-/** A `job_data` entry to store with a parent Job. `namespace` and `id` are the parent's. */
+/** A `job_data` entry to store with another Job, whose key is `namespace` and `id`. */
 export const PARENT_ENTRY: Columns = [
   ...JOB_KEY,
   ["name", "name", "text"],
+  ["value", "value", "text"],
+  ["at", "at", "bigint"],
+];
+
+export const ENTRY_EDIT: Columns = [
+  ["kind", "kind", "text"],
+  ["name", "name", "text"],
+  ["to", "to_kind", "text"],
   ["value", "value", "text"],
   ["at", "at", "bigint"],
 ];
@@ -23,13 +31,19 @@ export const PARENT_ENTRY: Columns = [
  * run. Scalar subqueries force index lookups instead of joins.
  */
 export function isHeld(jobs: string, data: string, asId = ""): string {
-  const holds = "h.status in ('pending', 'running', 'failed')";
   return `((j.parent_id is not null and ${parentMayRunSql("j", jobs, asId)}
-    or (select true from ${data} d
-      where d.namespace = j.namespace and d.id = j.id and d.created_at = 0 and d.kind = 'dependent'
-        and (select ${holds} and h.created_at = d.at from ${jobs} h
-          where h.namespace = d.namespace and h.id = d.name)
-      order by d.name limit 1)) is true)`;
+    or ${dependentMayRun("j", jobs, data)}) is true)`;
+}
+
+/** True or null for the Job `row`. The Job that undoes its steps counts as a dependent. */
+export function dependentMayRun(row: string, jobs: string, data: string): string {
+  const holds = "h.status in ('pending', 'running', 'failed')";
+  return `(select true from ${data} d
+    where d.namespace = ${row}.namespace and d.id = ${row}.id and d.created_at = 0
+      and d.kind = 'dependent'
+      and (select ${holds} and h.created_at = d.at from ${jobs} h
+        where h.namespace = d.namespace and h.id = d.name)
+    order by d.name limit 1)`;
 }
 
 const EXAMINED_EDGES = 2_000;
@@ -39,8 +53,12 @@ export const HAS_ENDED = "is_awaited and status in ('succeeded', 'cancelled')";
 /** The statements on `job_data` and `dependencies`; `i` is the batch of rows in $1. */
 export function jobDataStatements(dialect: SqlDialect) {
   const { table, rows, seq, isUnlocked, indexedBy, forEachRow, updateFrom } = dialect;
-  const { asId, among, jsonValues } = dialect;
+  const { asId, among, jsonValues, rowLock, returningChanged } = dialect;
   const [jobs, data, edges] = [table("jobs"), table("job_data"), table("dependencies")];
+  const isEdited = `d.namespace = $2 and d.id = $3 and d.created_at = $4
+    and d.kind = i."kind" and d.name = i."name"
+    and (select true from ${jobs} j
+      where j.namespace = $2 and j.id = $3 and j.created_at + 0 = $4 and j.version = $5)`;
   return {
     /** Reads a Job's entries. The kinds are literals, so that the index skips all other rows. */
     read: (kinds: readonly JobDataEntry["kind"][]) => `select kind, name, value, at from ${data}
@@ -53,7 +71,7 @@ export function jobDataStatements(dialect: SqlDialect) {
       from ${rows(JOB_KEY)} i
       join ${data} d on d.namespace = i."namespace" and d.id = i."id" and d.created_at = (
         select created_at from ${jobs} j where j.namespace = i."namespace" and j.id = i."id")
-      where d.kind in ('step', 'progress')`,
+      where d.kind in ('step', 'progress') or d.kind like 'undone %' or d.kind like 'forgotten %'`,
 
     failedChildren: `select j.namespace, j.id, j.parent_id as "parentId"
       from ${rows(JOB_KEY)} i
@@ -144,6 +162,26 @@ export function jobDataStatements(dialect: SqlDialect) {
       where ${parentMayRunSql("c", jobs, asId)}
       on conflict do nothing
       ${INDEX_ORDER}`,
+
+    /** Records that the Job `name`, which was created at `at`, needs each Job in $1. */
+    addDependents: `insert into ${data} (namespace, id, created_at, kind, name, value, at)
+      select i."namespace", i."id", 0, 'dependent', i."name", i."value", i."at"
+      from ${rows(PARENT_ENTRY)} i`,
+
+    /** Returns a row if the Job $1 and $2 has the creation time $3 and the version $4. */
+    lockUnchanged: `select 1 as "isUnchanged" from ${jobs}
+      where namespace = $1 and id = $2 and created_at + 0 = $3 and version = $4
+      ${rowLock("for share")}`,
+
+    /** These two change entries of the Job $2 to $5, unless it has changed. */
+    updateEntries: `update ${data} as d
+      set kind = i."to", value = coalesce(i."value", d.value), at = coalesce(i."at", d.at)
+      ${updateFrom(ENTRY_EDIT)}
+      where ${isEdited}
+      ${returningChanged("d.name")}`,
+
+    removeEntries: `delete from ${data} as d ${updateFrom(ENTRY_EDIT).replace(/^from/, "using")}
+      where ${isEdited}`,
 
     removeData: `delete from ${data} where (namespace, id) in (
       select i."namespace", i."id" from ${rows(JOB_KEY)} i)`,

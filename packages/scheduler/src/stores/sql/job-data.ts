@@ -1,9 +1,11 @@
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../../model/records.ts";
+import type { Statement } from "../database.ts";
 import type { Edge, JobDataEntry, JobDataStore } from "../job-data.ts";
-import { HAS_NOTICES, mayAddNotice, notificationsOf } from "../notifications.ts";
+import { HAS_NOTICES, mayAddNotice, notificationsOf, worksOf } from "../notifications.ts";
 import { select } from "./base/builder.ts";
 import type { JobDriver, SqlDatabase } from "./base/dialect.ts";
 import { keyRows } from "./base/job-rows.ts";
+import { ENTRY_EDIT } from "./job-data-statements.ts";
 import { jobStatements } from "./job-statements.ts";
 import { removeWithin, writeAndWake } from "./jobs.ts";
 import { withDecodedName } from "./journal-reads.ts";
@@ -41,6 +43,18 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
     values: (keys) => byKeys(sql.values, keys),
     failedChildren: (keys) => byKeys(sql.failedChildren, keys),
     ...entryWriteMethods(database),
+    async edit({ namespace, id, createdAt, version }, edits) {
+      const job = [namespace, id, createdAt, version];
+      const [updates, removals] = [edits.filter(({ to }) => to), edits.filter(({ to }) => !to)];
+      const batch = (text: string, rows: typeof edits): readonly Statement[] =>
+        rows.length === 0 ? [] : [[text, [{ columns: ENTRY_EDIT, items: rows }, ...job]]];
+      const [locked = [], updated = []] = await database.execAll([
+        [sql.lockUnchanged, job],
+        ...batch(sql.updateEntries, updates),
+        ...batch(sql.removeEntries, removals),
+      ]);
+      return locked.length === 0 ? undefined : updates.length && updated.length;
+    },
     async saveWithin(transaction, change) {
       const own = database.within(transaction);
       await driver.checkOpen(transaction);
@@ -53,7 +67,11 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
         : writeAndWake(database, own, ofJobs, [change], onAwaited));
       if (written.length === 0) return false;
       for (const topic of notificationsOf([change])) {
-        await database.notify(topic, own, [change.before.work]);
+        await database.notify(
+          topic,
+          own,
+          worksOf([change.before, change.followUp ?? change.before]),
+        );
       }
       if (mayFreeOthers) await database.notify("jobs", own, [HAS_NOTICES]);
       return true;

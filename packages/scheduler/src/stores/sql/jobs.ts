@@ -1,4 +1,5 @@
 import { compare } from "../../model/collections.ts";
+import { factsOf } from "../../model/job-state.ts";
 import { isQueued } from "../../model/phase.ts";
 import type { JobKey, JobRecord, JobWrite, QueuedWork } from "../../model/records.ts";
 import { keyText } from "../../model/records.ts";
@@ -274,6 +275,11 @@ function relatedWrites(sql: JobStatements, writes: readonly JobWrite[]): readonl
   });
   const finals = writes.flatMap(({ final }) => final ?? []);
   const replacements = finals.flatMap(({ replacement }) => replacement ?? []);
+  const undoers = writes.flatMap(({ before, followUp }) =>
+    followUp && factsOf(followUp).undoes !== undefined
+      ? { ...keyOf(before), name: followUp.id, value: "", at: followUp.createdAt }
+      : [],
+  );
   const statements: readonly (readonly [string, Rows])[] = [
     [sql.data.keepOutcomes, { columns: PARENT_ENTRY, items: outcomes }],
     [sql.data.removeData, removed],
@@ -283,6 +289,7 @@ function relatedWrites(sql: JobStatements, writes: readonly JobWrite[]): readonl
     [sql.removeRuns, { columns: RUN_KEY, items: replacements }],
     [sql.insertRuns, { columns: LEDGER, items: replacements }],
     [sql.insert, insertRows(writes.flatMap(({ followUp }) => followUp ?? []))],
+    [sql.data.addDependents, { columns: PARENT_ENTRY, items: undoers }],
   ];
   return statements
     .filter(([, rows]) => rows.items.length > 0)

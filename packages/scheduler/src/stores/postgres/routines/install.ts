@@ -8,6 +8,7 @@ import { RUN_ID_PATTERN } from "../../../model/schedule.ts";
 import { DEFAULTED } from "../../../model/spec.ts";
 import { parentMayRunSql } from "../../needed-outcomes.ts";
 import { HAS_NOTICES } from "../../notifications.ts";
+import { dependentMayRun } from "../../sql/job-data-statements.ts";
 import { jobStatements } from "../../sql/job-statements.ts";
 import {
   COUNTED_STATUS,
@@ -150,6 +151,7 @@ function variablesOf(schema: string): Readonly<Record<string, string>> {
     defaulted_fields: `'{${DEFAULTED}}'::text[]`,
     run_id_pattern: `'${RUN_ID_PATTERN}'`,
     parent_may_run: parentMayRunSql("c", `${schema}.jobs`, dialect.asId),
+    dependent_may_run: dependentMayRun("c", `${schema}.jobs`, `${schema}.job_data`),
     is_kept_by_period: isKeptByPeriod("c", `${schema}.shared_settings`, "now_ms"),
     remove_related: named([removeData, removeEdges, setState].join(";\n"), "removed"),
     max_stored_key_bytes: `${MAX_STORED_KEY_BYTES}`,
