@@ -233,6 +233,7 @@ export interface ManageCalls {
    * Returns false for any other status. Rejects with the code `conflict` if its unique key is in
    * use, a later Job of its debounce key is retained, its attempt is still stopping or its schedule
    * was removed. Without `force`, it also rejects if another step succeeded after the failure.
+   * It rejects while `undo` lasts; afterwards it starts at the undone steps, with a new key.
    */
   retry(jobId: string, options?: RetryOptions): Promise<boolean>;
   /** Retries each matching failed Job once, in batches, and skips those that `retry` refuses. */
@@ -247,7 +248,7 @@ export interface DeleteCalls {
    * Deletes a finished Job, which frees its id. Returns false if it is pending or running. Outside
    * a transaction, it waits up to five seconds for a handler that is still stopping. Rejects with
    * the code `conflict` if that has not ended, for a child whose parent is unfinished, and for one
-   * with children of its own that the retry of an ancestor would reopen.
+   * with children of its own that the retry of an ancestor would reopen, and while `undo` lasts.
    */
   delete(
     jobId: string,
