@@ -172,7 +172,7 @@ const reports = variantsOf<TaskReport, "status">("status", {
 });
 
 const waits = variantsOf<JobWaitFor, "kind">("kind", {
-  message: { name: id, until: anyNumber },
+  message: { name: id, key: fc.constantFrom(undefined, null, "", "call"), until: anyNumber },
   children: {
     name: id,
     call: id,

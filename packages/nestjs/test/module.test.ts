@@ -208,12 +208,14 @@ it("runs children by name and by definition, and receives a message", async () =
         { work: "part", input: "a" },
         { work: double, input: 2 },
       ]);
-      return [named.result, defined.result, await receive("approval", { timeoutSeconds: 600 })];
+      const approval = await receive("approval", { key: "b", timeoutSeconds: 600 });
+      return [named.result, defined.result, approval];
     }
   }
   const { scheduler } = await boot([Imports], [mesh({ work: { double } })]);
   const { id } = await scheduler.enqueue({ work: "import" });
-  await scheduler.send(id, "approval", "yes");
+  await scheduler.send(id, "approval", "no", { key: "a" });
+  await scheduler.send(id, "approval", "yes", { key: "b" });
   expect((await scheduler.waitFor(id)).result).toEqual(["a", 4, "yes"]);
 });
 

@@ -3,12 +3,14 @@ import type { StoreAt } from "../test/contracts/flow.ts";
 import { checkBytesOfChildren, mailboxContract, worldOf } from "../test/contracts/mailbox.ts";
 import { START } from "../test/support/exchange.ts";
 import { postgresStore } from "../test/support/internal-stores.ts";
+import { keyedMessagesContract } from "../test/workflows/keyed-messages.ts";
 import { useContractStores } from "./contract-stores.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
 const newStore = useContractStores();
 
 mailboxContract("PostgreSQL", newStore);
+keyedMessagesContract("PostgreSQL", newStore);
 
 it("what a parent reads from PostgreSQL does not grow with its children's attempts", async () => {
   let bytes = 0;

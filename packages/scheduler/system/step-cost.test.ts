@@ -16,7 +16,7 @@ const DAY = { timeoutSeconds: 86_400 };
 
 /** The methods of a store that steps and waits call. Background passes run beside them. */
 const OF_HANDLERS =
-  /^(waits\.(resume|watch|addChildren|progress|children|outcome|oldest|markRead)|jobData\.(read|write|try))/;
+  /^(waits\.(resume|watch|addChildren|progress|children|outcome|oldest|markRead|write)|jobData\.(read|write|try))/;
 
 /** A scheduler whose pool counts round trips, and the bytes it reads. */
 function setUp(handler: Handler, now?: () => number) {

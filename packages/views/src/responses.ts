@@ -312,7 +312,9 @@ export interface QueueJobPage extends JobPage {
   /** Oldest first. */
   readonly waits: readonly WaitRow[];
   /** The messages that its handler has not received, oldest first; absent if there are none. */
-  readonly unreadMessages?: readonly { readonly name: string; readonly sentAt: At }[] | undefined;
+  readonly unreadMessages?:
+    | readonly { readonly name: string; readonly key?: string; readonly sentAt: At }[]
+    | undefined;
   readonly parentLink?: JobLink | undefined;
   /** Absent with read-only access. */
   readonly refusals?: Refusals | undefined;

@@ -24,9 +24,10 @@ export function UnreadMessages({ messages, isFinished }: Props & { readonly isFi
             ? `The Job ended without receiving ${them}.`
             : `Its handler has not received ${them} yet.`}
         </li>
-        {messages.slice(0, SHOWN).map(({ name, sentAt }, i) => (
+        {messages.slice(0, SHOWN).map(({ name, key, sentAt }, i) => (
           <li key={i} class="job-link">
             <strong>{name}</strong>
+            {key !== undefined && <span>for the key "{key}"</span>}
 
             <span class="quiet job-moment">
               sent <ExactTime at={sentAt} />

@@ -83,7 +83,10 @@ export function snooze<S extends JobPolicy>(
 /** A copy of the wait with only its known fields, because `parseJobState` refuses any others. */
 function storedWait(wait: JobWaitFor<When>): JobWaitFor {
   const { kind, name } = wait;
-  if (kind === "message") return { kind, name, until: fitWaitEnd(wait.until) };
+  if (kind === "message") {
+    const { key } = wait;
+    return { kind, name, ...(key !== undefined && { key }), until: fitWaitEnd(wait.until) };
+  }
   return { kind, name, call: wait.call, count: wait.count + 0, onFailure: wait.onFailure };
 }
 

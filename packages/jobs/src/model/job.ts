@@ -69,7 +69,13 @@ export interface Snooze {
 
 /** What a snoozed Job waits for, other than a time. */
 export type JobWaitFor<Time = Instant> =
-  | { readonly kind: "message"; readonly name: string; readonly until: Time }
+  | {
+      readonly kind: "message";
+      readonly name: string;
+      /** The key of the call that waits, or null if it has none. Absent if it is unknown. */
+      readonly key?: string | null;
+      readonly until: Time;
+    }
   | {
       readonly kind: "children";
       readonly name: string;

@@ -188,9 +188,12 @@ function checkWaits(waits: readonly JobWaitFor<When>[]): void {
   for (const [i, wait] of waits.entries()) {
     const pointer = `/waits/${i}`;
     checkId(wait?.name, `${pointer}/name`);
-    if (wait.kind === "message") checkWaitEnd(wait.until, `${pointer}/until`);
-    else if (wait.kind !== "children") refuse(`${pointer}/kind`, "message or children", wait.kind);
-    else {
+    if (wait.kind === "message") {
+      checkOptional(wait.key ?? undefined, `${pointer}/key`, "string");
+      checkWaitEnd(wait.until, `${pointer}/until`);
+    } else if (wait.kind !== "children") {
+      refuse(`${pointer}/kind`, "message or children", wait.kind);
+    } else {
       const { call, count, onFailure } = wait;
       checkId(call, `${pointer}/call`);
       if (!Number.isSafeInteger(count) || count < 0) {

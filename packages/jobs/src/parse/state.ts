@@ -45,8 +45,11 @@ function any(): void {}
 function shapeOfJob(): Check {
   const positive = wholeNumber(1, Number.MAX_SAFE_INTEGER);
   const count = wholeNumber(0, Number.MAX_SAFE_INTEGER);
+  // A key can be empty.
+  const key: Check = (value, ...rest) =>
+    value === null || value === "" ? undefined : text(value, ...rest);
   const wait = variantOf("kind", {
-    message: mapOf({ kind: text, name: text, until: instant }),
+    message: mapOf({ kind: text, name: text, until: instant }, { key }),
     children: mapOf({
       kind: text,
       name: text,

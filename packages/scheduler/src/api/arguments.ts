@@ -7,6 +7,7 @@ import type { Definitions } from "../runtime/context.ts";
 import { duration } from "../validation/durations.ts";
 import {
   anyValue,
+  callKey,
   check,
   keyName,
   namespaceName,
@@ -20,6 +21,8 @@ import {
 /** PostgreSQL cannot store or compare a NUL character. */
 const isString = (value: unknown): boolean => typeof value === "string" && !value.includes("\0");
 const string = satisfying(isString, "a string without NUL characters");
+const discarded: Check = (value, ...rest) =>
+  (isPlainMap(value) ? mapOf({ name: keyName }, { key: callKey }) : keyName)(value, ...rest);
 
 const namespace = namespaceName;
 const work = satisfying(
@@ -68,12 +71,12 @@ const OPTIONS = {
   },
   whyJob: { namespace },
   job: { namespace, work, steps: flag },
-  retry: { namespace, discardMessage: keyName, force: flag },
+  retry: { namespace, discardMessage: discarded, force: flag },
   promote: { namespace },
   reschedule: { namespace, startAt: anyValue, delaySeconds: duration, priority },
   delete: { namespace, transaction: anyValue },
   cancel: { namespace, transaction: anyValue },
-  send: { namespace, transaction: anyValue, idempotencyKey: keyName, work },
+  send: { namespace, transaction: anyValue, key: callKey, idempotencyKey: keyName, work },
 } satisfies Record<string, Record<string, Check>>;
 
 export type Call = keyof typeof OPTIONS;

@@ -218,8 +218,14 @@ export function jobCalls<W extends WorkByName>(
 
 /** The options of `retry`. */
 export interface RetryOptions extends InNamespace, Forcing {
-  /** First discards the oldest unread message with this name, such as one that a schema refuses. */
-  readonly discardMessage?: string | undefined;
+  /**
+   * First discards the oldest unread message with this name, such as one that a schema refuses.
+   * For a message that was sent with a `key`, pass both.
+   */
+  readonly discardMessage?:
+    | string
+    | { readonly name: string; readonly key?: string | undefined }
+    | undefined;
 }
 
 /** The scheduler's methods for finding, counting, retrying and cancelling Jobs. */
@@ -314,8 +320,8 @@ export function manageCalls(
     },
     async retry(id, options = {}) {
       const [runtime, records] = await load(jobKey("retry", id, options));
-      const name = options.discardMessage;
-      if (name !== undefined) await discardMessage(runtime, records[0] as JobRecord, name, options);
+      const which = options.discardMessage;
+      if (which) await discardMessage(runtime, records[0] as JobRecord, which, options);
       const { count, refusals } = await retryJobs(runtime, records, options);
       if (refusals.length > 0)
         throw rangeError("conflict", `${id} cannot be retried: ${refusals[0]}`);

@@ -2,6 +2,8 @@ import { mapOf, quote } from "@mesh/input";
 import { rangeError, typeError, unknownJob } from "../errors/errors.ts";
 import type { MessageName, MessageValue } from "../model/contract.ts";
 import type { Defined } from "../model/enqueued-job.ts";
+import { operationName } from "../model/journal-entries.ts";
+import { shortKey } from "../model/stored-names.ts";
 import { describeRefusal, encodeOrRefuse, parseStoredValue } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { MAX_MESSAGE_BYTES, MAX_UNREAD } from "../stores/waits.ts";
@@ -13,7 +15,9 @@ import { expectedWork, type InNamespace, jobKey } from "./arguments.ts";
 export interface SendOptions extends InNamespace {
   /** The message exists only if this transaction commits. */
   readonly transaction?: unknown;
-  /** A further message to this Job with the same name and key is dropped. */
+  /** Only the `receive` with this key gets the message. Without it, any of that name can. */
+  readonly key?: string | undefined;
+  /** A further message to this Job with the same name, `key` and `idempotencyKey` is dropped. */
   readonly idempotencyKey?: string | undefined;
 }
 
@@ -39,8 +43,9 @@ export interface Sent {
   /** False if the `idempotencyKey` repeats. */
   readonly isNew: boolean;
   /**
-   * Present only if the Job's last `receive` for this name had timed out or lost a race by then.
-   * The message is stored all the same, and a later `receive` can read it.
+   * Present only if the `receive` with this `key` had timed out, lost a race or got another
+   * message by then. Without a `key`, it refers to the last `receive` of this name, and a later one
+   * can read the message.
    */
   readonly isLate?: true;
 }
@@ -64,7 +69,7 @@ export function sender(ready: (transaction?: unknown) => Promise<Runtime>) {
         : typeError("invalidArgument", text);
     }
 
-    const { transaction, idempotencyKey } = options ?? {};
+    const { transaction, key } = options ?? {};
     const runtime = await ready(transaction);
     const { store, newId, definitions } = runtime;
     const expected = expectedWork(definitions, options);
@@ -78,8 +83,11 @@ export function sender(ready: (transaction?: unknown) => Promise<Runtime>) {
         await checkMessage(definitions?.contractOf(work), message, refuse);
       }
     }
-    const key = idempotencyKey ?? `\n${newId()}`;
-    const { status, isLate } = await store.mailbox.send(job, { name, key, value }, transaction);
+    const idempotencyKey = options?.idempotencyKey ?? `\n${newId()}`;
+    const forCall =
+      key === undefined ? {} : { key: shortKey(key), call: operationName("message", name, key) };
+    const sent = { name, idempotencyKey, value, ...forCall };
+    const { status, isLate } = await store.mailbox.send(job, sent, transaction);
     if (status === "unknown") throw unknownJob(job);
     if (status === "finished") throw rangeError("conflict", `${notSent}: the Job has finished`);
     if (status !== "full") return { isNew: status === "sent", ...(isLate && { isLate }) };

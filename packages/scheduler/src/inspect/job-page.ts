@@ -164,9 +164,9 @@ export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<Queue
     droppedLogs,
     steps: steps.map((step) => ({ ...step, at: isoText(step.at) })),
     waits,
-    unreadMessages: unread.unreadMessages?.map(({ name, sentAt }) => ({
-      name,
-      sentAt: sentAt.toISOString(),
+    unreadMessages: unread.unreadMessages?.map((message) => ({
+      ...message,
+      sentAt: message.sentAt.toISOString(),
     })),
     parentLink: parent && (await linksTo(store, key.namespace, [parent.id]))[0],
     after: await linksTo(store, key.namespace, factsOf(record).after),

@@ -8,7 +8,12 @@ import type { JobWithMail } from "../stores/waits.ts";
 /** The part of `job` and `waitFor` about messages. */
 export interface UnreadView {
   /** The messages that no `receive` has returned, oldest first. Absent if there are none. */
-  readonly unreadMessages?: readonly { readonly name: string; readonly sentAt: Date }[];
+  readonly unreadMessages?: readonly {
+    readonly name: string;
+    /** The `key` of `send`, shortened if it is long or not printable. `send` takes that too. */
+    readonly key?: string;
+    readonly sentAt: Date;
+  }[];
 }
 
 /** The children of all calls of a Job. The other fields add up to `total`. */
@@ -28,7 +33,13 @@ export async function unreadView(
 ): Promise<UnreadView> {
   const unread = mayHaveUnread ? await store.mailbox.unread(record) : [];
   if (unread.length === 0) return {};
-  return { unreadMessages: unread.map(({ name, sentAt }) => ({ name, sentAt: new Date(sentAt) })) };
+  return {
+    unreadMessages: unread.map(({ name, key, sentAt }) => ({
+      name,
+      ...(key !== undefined && { key }),
+      sentAt: new Date(sentAt),
+    })),
+  };
 }
 
 /** Counts the stored children, and the rest of the `created` as deleted. Undefined without any. */

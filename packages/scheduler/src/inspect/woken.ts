@@ -3,7 +3,7 @@ import { isWaitOver } from "../jobs/notices.ts";
 import { earliest } from "../model/collections.ts";
 import { flowOf, storedState } from "../model/job-state.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
-import { waitsOf, wakeUp } from "../model/waits.ts";
+import { endsWait, waitsOf, wakeUp } from "../model/waits.ts";
 import { loadableBatches } from "../stores/batches.ts";
 import type { WorkGroup } from "../stores/flow.ts";
 import type { InternalStore } from "../stores/store.ts";
@@ -61,10 +61,9 @@ async function endOfWait(
   unread: NoticedJob["unread"],
 ): Promise<Pick<WokenJob, "since"> | undefined> {
   const waits = waitsOf(job, store.now());
-  const names = waits.flatMap((wait) => (wait.kind === "message" ? wait.name : []));
-  const arrived = unread.filter(({ name }) => names.includes(name));
+  const arrived = unread.filter((message) => waits.some((wait) => endsWait(message, wait)));
   if (arrived.length > 0) return { since: earliest(arrived.map(({ sentAt }) => sentAt)) };
-  if (names.length === waits.length) return undefined;
+  if (waits.every(({ kind }) => kind === "message")) return undefined;
   if (!(await isWaitOver(store, job, store.now()))) return undefined;
   // No index finds the child that ended last, so the newest child stands for it.
   const children = { namespace: job.namespace, parent: { id: job.id }, order: "desc" } as const;

@@ -39,7 +39,7 @@ export async function followNotices(
   const stored = checks.filter((check): check is StoredCheck => check.record !== undefined);
   const now = store.now();
   const wakeUps = (await findReady(store, stored, now)).map((job) => wakeUp(job, now));
-  const withMail = stored.map((job) => ({ ...job, mayHaveUnread: job.unreadNames.length > 0 }));
+  const withMail = stored.map((job) => ({ ...job, mayHaveUnread: job.unread.length > 0 }));
   /** The keys of the Jobs that must be checked again, so their notices are not deleted. */
   const open = new Set(await followUnread(runtime, withMail));
   const notices = checks.flatMap((check) => check.notices);
@@ -100,13 +100,13 @@ function reportBlocked({ store, emit }: WorkerRuntime, job: JobRecord, afterId: 
  */
 async function findReady(
   { waits }: WriteStore,
-  jobs: readonly Pick<StoredCheck, "record" | "unreadNames" | "mayHaveUnfinishedChildren">[],
+  jobs: readonly Pick<StoredCheck, "record" | "unread" | "mayHaveUnfinishedChildren">[],
   now: number,
 ): Promise<readonly JobRecord[]> {
   const ready = new Set<JobRecord>();
-  const undecided = jobs.flatMap(({ record, unreadNames, mayHaveUnfinishedChildren }) => {
+  const undecided = jobs.flatMap(({ record, unread, mayHaveUnfinishedChildren }) => {
     const calls = waitsOf(record, now).filter((wait) => wait.kind === "children");
-    if (awaitsMessage(record, unreadNames, now) || (calls.length > 0 && !mayHaveUnfinishedChildren))
+    if (awaitsMessage(record, unread, now) || (calls.length > 0 && !mayHaveUnfinishedChildren))
       ready.add(record);
     const { namespace, id } = record;
     return ready.has(record) ? [] : calls.map((wait) => ({ ...wait, namespace, id, record }));
@@ -130,10 +130,8 @@ export async function isWaitOver(
   now: number,
 ): Promise<boolean> {
   const hasReceive = waitsOf(record, now).some(({ kind }) => kind === "message");
-  const unreadNames = (hasReceive ? await store.mailbox.unread(record) : []).map(
-    ({ name }) => name,
-  );
-  const job = { record, unreadNames, mayHaveUnfinishedChildren: true };
+  const unread = hasReceive ? await store.mailbox.unread(record) : [];
+  const job = { record, unread, mayHaveUnfinishedChildren: true };
   return (await findReady(store, [job], now)).length > 0;
 }
 

@@ -2,11 +2,11 @@
 // steps: a new message makes the resolver watch the Job, and the end of a watched Job causes the
 // report.
 
-import { quote } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { jobEvent } from "../model/events.ts";
 import { factsOf, storedState } from "../model/job-state.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
+import { describeAddress } from "../model/waits.ts";
 import type { WorkerRuntime } from "../runtime/context.ts";
 import type { JobWithMail } from "../stores/waits.ts";
 
@@ -39,8 +39,9 @@ async function reportUnread({ store, emit }: WorkerRuntime, job: JobRecord): Pro
   // changes only after a manual retry, or when another message is committed.
   const budget = storedState(job).job?.budget?.earlierTasks ?? 0;
   if (!(await mailbox.addMark(job, `unread\n${budget}\n${unread.length}`))) return;
-  const names = [...Map.groupBy(unread, ({ name }) => name)].map(([name, { length }]) =>
-    length === 1 ? quote(name) : `${quote(name)} (${length})`,
+  const byAddress = Map.groupBy(unread, ({ name, key }) => describeAddress(name, key));
+  const names = [...byAddress].map(([text, { length }]) =>
+    length === 1 ? text : `${text} (${length})`,
   );
   const more = names.splice(MAX_LISTED_NAMES).length;
   const list = names.join(", ") + (more > 0 ? ` and ${more} more` : "");

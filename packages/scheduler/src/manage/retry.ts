@@ -1,4 +1,3 @@
-import { quote } from "@mesh/input";
 import { isStateError, type RetryEvent } from "@mesh/jobs";
 import { isStoreError, rangeError } from "../errors/errors.ts";
 import { unmetDependencies } from "../jobs/blocked-jobs.ts";
@@ -20,12 +19,14 @@ import { asBlocked, isActive } from "../model/phase.ts";
 import type { JobKey, JobRecord, JobWrite, ScheduleRecord } from "../model/records.ts";
 import { byKeyText, keyText } from "../model/records.ts";
 import { stateOf } from "../model/schedule.ts";
-import { storedName } from "../model/stored-names.ts";
+import { shortKey, storedName } from "../model/stored-names.ts";
+import { type Address, describeAddress } from "../model/waits.ts";
 import { retryWrite, withNotes } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
 import type { Edge } from "../stores/job-data.ts";
 import type { InternalStore } from "../stores/store.ts";
+import { channelOf } from "../stores/waits.ts";
 
 // A manual retry reopens the failed Job. A new Job would have a new idempotency key, and so repeat
 // side effects that have already happened.
@@ -90,22 +91,24 @@ export async function retryJobs(
   return { count, refusals, needsForce };
 }
 
-/** Discards the oldest unread message with this name of a Job that `retryJobs` can reopen. */
+/** Discards the oldest unread message with this address of a Job that `retryJobs` can reopen. */
 export async function discardMessage(
   runtime: Runtime,
   job: JobRecord,
-  name: string,
+  which: string | Address,
   options: Forcing,
 ): Promise<void> {
+  const { name, key: given }: Address = typeof which === "string" ? { name: which } : which;
+  const key = given && shortKey(given);
   const { waits, now } = runtime.store;
   if ((await planRetries(runtime, [job], options)).retries.length === 0) return;
-  const [message] = await waits.oldestMessages(job, [name]);
+  const [message] = await waits.oldestMessages(job, [channelOf({ name, key })]);
   // All discarded messages of one name share one entry, so that they cannot fill the journal.
   const entry = { name: storedName("error", name, "discarded"), value: "{}", at: now() };
   if (message && (await waits.markRead(job, [{ ...entry, kind: "step" }], message))) return;
   throw rangeError(
     "conflict",
-    `${job.id} was not retried: it has no unread message ${quote(name)}`,
+    `${job.id} was not retried: it has no unread message ${describeAddress(name, key)}`,
   );
 }
 

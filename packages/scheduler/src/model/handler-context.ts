@@ -109,7 +109,10 @@ type Outcomes<Jobs extends AnyJobs, Policy extends ChildFailurePolicy> = [] exte
 export interface ReceiveOptions {
   /** Counts from when the call was first reached. */
   readonly timeoutSeconds: number;
-  /** Tells calls of one name apart, as in a loop. A repeated key gets the first result. */
+  /**
+   * Tells calls of one name apart, as in a loop, also for `send`. A repeated key gets the first
+   * result.
+   */
   readonly key?: string | undefined;
 }
 

@@ -21,9 +21,25 @@ export function waitsOf(job: JobRecord, now: Instant): readonly JobWaitFor[] {
   return (delayOf(job, state) === "snoozed" && state.job?.snooze?.waits) || [];
 }
 
-/** Whether the Job is waiting for a message with one of these names. */
-export const awaitsMessage = (job: JobRecord, names: readonly string[], now: Instant): boolean =>
-  waitsOf(job, now).some((wait) => wait.kind === "message" && names.includes(wait.name));
+/** Which calls of `receive` a message is for: the one with this `shortKey`, or any of its name. */
+export interface Address {
+  readonly name: string;
+  readonly key?: string | undefined;
+}
+
+/** Whether a message ends the wait. Any key may end a wait that an earlier release has stored. */
+export const endsWait = ({ name, key }: Address, wait: JobWaitFor): boolean =>
+  wait.kind === "message" &&
+  wait.name === name &&
+  (key === undefined || wait.key === undefined || wait.key === key);
+
+/** Whether the Job is waiting for one of these messages. */
+export const awaitsMessage = (job: JobRecord, sent: readonly Address[], now: Instant): boolean =>
+  waitsOf(job, now).some((wait) => sent.some((message) => endsWait(message, wait)));
+
+/** What follows "the message". A key is quoted whole, because keys often differ only at the end. */
+export const describeAddress = (name: string, key: string | null | undefined): string =>
+  typeof key === "string" ? `${quote(name)} for the key ${JSON.stringify(key)}` : quote(name);
 
 /**
  * Since when a Job that has started is suspended: for children, a message, a delayed step or its
@@ -72,7 +88,7 @@ function describeWaitFor(
 ): string {
   if (wait.kind === "message") {
     const end = isRealTime(wait.until) ? ` until ${new Date(wait.until).toISOString()}` : "";
-    return `the message ${quote(wait.name)}${end}`;
+    return `the message ${describeAddress(wait.name, wait.key)}${end}`;
   }
   const all = wait.count === 1 ? "1 child" : `${wait.count} children`;
   if (counts === undefined) return all;

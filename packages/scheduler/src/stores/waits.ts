@@ -2,15 +2,15 @@ import type { Instant } from "@mesh/input";
 import type { JobWaitFor } from "@mesh/jobs";
 import type { ChildrenFacts } from "@mesh/jobs/internal";
 import type { JobKey, JobRecord } from "../model/records.ts";
+import type { Address } from "../model/waits.ts";
 import type { ChildSummaries } from "./child-summaries.ts";
 import type { JobDataEntry } from "./job-data.ts";
 
 // The part of a store for Jobs that wait for children or messages: see docs/internals/waits.md.
 
-export interface Message {
-  readonly name: string;
-  /** Identifies the message among those with the same Job and name, even after it was read. */
-  readonly key: string;
+export interface Message extends Address {
+  /** Identifies the message among those with the same Job and address, even after it was read. */
+  readonly idempotencyKey: string;
   /** The JSON of an `Outcome`. */
   readonly value: string;
 }
@@ -19,17 +19,17 @@ export interface UnreadMessage extends Omit<Message, "value"> {
   readonly sentAt: Instant;
 }
 
-/** The oldest unread message with its name. */
+/** The oldest unread message of its channel: see `channelOf`. */
 export interface OldestMessage extends UnreadMessage {
   /** Orders the messages of a Job by their arrival. */
   readonly rank: number;
-  /** Absent if many names were read together. */
+  /** Absent if many channels were read together. */
   readonly value: string | undefined;
 }
 
 /** The state of what a Job was waiting for. */
 export interface AwaitedFacts {
-  /** By name. Undefined for an awaited name that has no unread message. */
+  /** By channel. Undefined for an awaited channel that has no unread message. */
   readonly messages: ReadonlyMap<string, OldestMessage | undefined>;
   /** By call. */
   readonly progress: ReadonlyMap<string, ChildrenFacts>;
@@ -62,16 +62,18 @@ export interface Resumption {
   readonly awaited: AwaitedFacts;
 }
 
-export const awaitedNamesOf = (waits: readonly JobWaitFor[]): readonly string[] =>
-  waits.flatMap((wait) => (wait.kind === "message" ? wait.name : []));
+export const awaitedChannelsOf = (waits: readonly JobWaitFor[]): readonly string[] =>
+  waits.flatMap((wait) =>
+    wait.kind === "message" ? channelsFor({ name: wait.name, key: wait.key ?? undefined }) : [],
+  );
 
-export const messagesByName = (
-  names: readonly string[],
+export const messagesByChannel = (
+  channels: readonly string[],
   found: readonly OldestMessage[],
 ): AwaitedFacts["messages"] =>
   new Map([
-    ...names.map((name) => [name, undefined] as const),
-    ...found.map((message) => [message.name, message] as const),
+    ...channels.map((channel) => [channel, undefined] as const),
+    ...found.map((message) => [channelOf(message), message] as const),
   ]);
 
 export const MAX_UNREAD = 1_000;
@@ -137,8 +139,10 @@ export interface WaitStore {
    */
   outcome(parent: JobRecord, call: string): Promise<string | undefined>;
 
-  /** The oldest unread message with each name, oldest first. The first one has its value. */
-  oldestMessages(job: JobRecord, names: readonly string[]): Promise<readonly OldestMessage[]>;
+  /** The oldest unread message of each channel, oldest first. The first one has its value. */
+  oldestMessages(job: JobRecord, channels: readonly string[]): Promise<readonly OldestMessage[]>;
+  /** Stores the entries, all or none. Returns false if the Job has changed. */
+  writeEntries(job: JobRecord, entries: readonly JobDataEntry[]): Promise<boolean>;
   /** Stores the entries and marks the message as read, all or none. False if the Job changed. */
   markRead(
     job: JobRecord,
@@ -151,11 +155,12 @@ export interface WaitStore {
 export interface Mailbox {
   /**
    * Stores a message for a Job. `isLate` is true if the message is unread, and was sent at or after
-   * the Job's deadline for messages with its name.
+   * the deadline of its channel, or after another message for the same `call`, which is the stored
+   * name of the `receive` with its key. A full mailbox first drops late messages that have a key.
    */
   send(
     job: JobKey,
-    message: Message,
+    message: Message & { readonly call?: string },
     transaction: unknown,
   ): Promise<{
     readonly status: "sent" | "repeated" | "unknown" | "finished" | "full";
@@ -195,20 +200,31 @@ export interface JobWithMail {
   readonly isWatched: boolean;
 }
 
+/** The address as one string. Neither of its parts has a control character. */
+export const channelOf = ({ name, key }: Address): string =>
+  key === undefined ? name : `${name}\t${key}`;
+
+export function addressOf(channel: string): Address {
+  const [name = "", key] = channel.split("\t");
+  return key === undefined ? { name } : { name, key };
+}
+
+/** The channels from which a `receive` with this name and key takes its message. */
+export const channelsFor = ({ name, key }: Address): readonly string[] =>
+  key === undefined ? [name] : [name, channelOf({ name, key })];
+
 /** The name of the `JobDataEntry` that stores a message. Reading the message empties its value. */
-export const entryNameOf = ({ name, key }: Omit<Message, "value">): string => `${name}\n${key}`;
+export const entryNameOf = (message: Omit<Message, "value">): string =>
+  `${channelOf(message)}\n${message.idempotencyKey}`;
 
-const messageNameOf = ({ name }: Pick<JobDataEntry, "name">): string =>
-  name.slice(0, name.indexOf("\n"));
-
-/** Decodes a message's name, key and sending time from the entry that stores it. */
-export function unreadMessageOf(entry: Pick<JobDataEntry, "name" | "at">): UnreadMessage {
-  const name = messageNameOf(entry);
-  return { name, key: entry.name.slice(name.length + 1), sentAt: entry.at };
+/** Decodes a message's address and sending time from the entry that stores it. */
+export function unreadMessageOf({ name, at }: Pick<JobDataEntry, "name" | "at">): UnreadMessage {
+  const end = name.indexOf("\n");
+  return { ...addressOf(name.slice(0, end)), idempotencyKey: name.slice(end + 1), sentAt: at };
 }
 
 /**
- * The name of the `outcome` entry that records a Job's deadline for messages with this name. The
+ * The name of the `outcome` entry that records a Job's deadline for the messages of a channel. The
  * entry's `at` is the time at which the Job stops waiting for them.
  */
-export const deadlineNameOf = (name: string): string => `deadline\n${name}`;
+export const deadlineNameOf = (channel: string): string => `deadline\n${channel}`;

@@ -1,4 +1,5 @@
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
+import type { Address } from "../model/waits.ts";
 import type { Edge, EdgeState } from "./job-data.ts";
 
 // The part of a store that wakes waiting Jobs and unblocks dependents: see docs/internals/waits.md.
@@ -33,8 +34,8 @@ interface FoundJob extends JobKey {
 /** A Job's notices, and facts that are at least as recent as they are. */
 export interface JobCheck extends FoundJob {
   readonly notices: readonly Notice[];
-  /** The names of the Job's unread messages. */
-  readonly unreadNames: readonly string[];
+  /** The addresses of the Job's unread messages. */
+  readonly unread: readonly Address[];
   /** False only if no child of the Job is unfinished. */
   readonly mayHaveUnfinishedChildren: boolean;
   /** Whether the store will add a `Notice` when the Job ends. */

@@ -52,6 +52,8 @@ export const nameUpTo = (maxLength: number) =>
 
 export const workName = nameUpTo(500);
 export const keyName = nameUpTo(200);
+/** The key of a step or wait, which can have any length and any characters. */
+export const callKey = satisfying((value) => typeof value === "string", "a string");
 /** A unique or debounce key can be as long as a file path. */
 export const MAX_FLOW_KEY_LENGTH = 4_096;
 const flowKey = nameUpTo(MAX_FLOW_KEY_LENGTH);

@@ -121,8 +121,10 @@ function unread(storeAt: StoreAt): void {
       clock.now += 1;
       await scheduler.send("p", name, i, { idempotencyKey: `k-${i}` });
     }
-    const sent = ["b", "a", "b"].map((name, i) => ({ name, key: `k-${i}`, sentAt: START + i + 1 }));
-    expect(await store.mailbox.unread(await record())).toEqual(sent);
+    const sent = ["b", "a", "b"].map((name, i) => ({ name, sentAt: START + i + 1 }));
+    expect(await store.mailbox.unread(await record())).toEqual(
+      sent.map((message, i) => ({ ...message, idempotencyKey: `k-${i}` })),
+    );
     const listed = sent.map(({ name, sentAt }) => ({ name, sentAt: new Date(sentAt) }));
     expect((await scheduler.job("p"))?.unreadMessages).toEqual(listed);
     expect((await run())?.unreadMessages).toEqual(listed);

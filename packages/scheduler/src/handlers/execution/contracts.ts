@@ -71,8 +71,11 @@ export function parseNow(
   throw new PermanentError(`${call} needs a synchronous schema as the ${field} of ${work}`);
 }
 
-/** Validates a message, and returns the value for the handler. It rejects with a `fatal` error. */
-export type ParseMessage = (value: unknown) => Promise<unknown>;
+/**
+ * Validates a message, and returns the value for the handler. It rejects with a `fatal` error,
+ * which names the `key` with which the message was sent.
+ */
+export type ParseMessage = (value: unknown, key?: string) => Promise<unknown>;
 
 /**
  * The validator for messages with this name, or undefined if the definition has no `messages`.
@@ -82,9 +85,14 @@ export function messageParser(execution: Execution, name: string): ParseMessage 
   const { work } = execution.record;
   const call = `receive ${quote(name)}`;
   const unknown = (message: string): Error => new PermanentError(`${call}: ${message}`);
-  // The attempt is retried, because a newer worker may accept the message.
-  const fix = `if no worker will accept it, call retry(id, { discardMessage: ${quote(name)} })`;
-  const refuse = (message: string): Error => fatal(new Error(`${call}: ${message}; ${fix}`));
   const schema = messageSchemaOf(definitionOf(execution), work, name, unknown);
-  return schema && (async (value) => parseValue(schema, { work, field: "message", value }, refuse));
+  if (schema === undefined) return undefined;
+  return async (value, key) => {
+    const which =
+      key === undefined ? quote(name) : `{ name: ${quote(name)}, key: ${JSON.stringify(key)} }`;
+    // The attempt is retried, because a newer worker may accept the message.
+    const fix = `if no worker will accept it, call retry(id, { discardMessage: ${which} })`;
+    const refuse = (message: string): Error => fatal(new Error(`${call}: ${message}; ${fix}`));
+    return parseValue(schema, { work, field: "message", value }, refuse);
+  };
 }

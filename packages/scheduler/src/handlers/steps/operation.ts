@@ -4,7 +4,7 @@
 import { type Diagnostic, describeProblems, type Instant, mapOf } from "@mesh/input";
 import { PermanentError } from "../../errors/errors.ts";
 import type { Position } from "../../model/journal-entries.ts";
-import { keyName, satisfying } from "../../validation/input.ts";
+import { callKey, keyName } from "../../validation/input.ts";
 import type { Unmet } from "../execution/execution.ts";
 import type { OperationJournal, Snapshot } from "./journal.ts";
 
@@ -109,11 +109,7 @@ export function perPoll<T>(read: () => Promise<T>): (poll: Poll) => Promise<T> {
   };
 }
 
-const keyShape = /* @__PURE__ */ mapOf(
-  {},
-  { key: /* @__PURE__ */ satisfying((value) => typeof value === "string", "a string") },
-  { open: true },
-);
+const keyShape = /* @__PURE__ */ mapOf({}, { key: callKey }, { open: true });
 
 /** Validates only an operation's name and `key`, which is all that a replay needs. */
 export function checkName(what: string, name: unknown, options: unknown): void {

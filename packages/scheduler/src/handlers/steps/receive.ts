@@ -3,19 +3,26 @@ import { budgetOf } from "@mesh/jobs/internal";
 import { decodeValue } from "../../model/encoding/decoder.ts";
 import type { ReceiveOptions } from "../../model/handler-context.ts";
 import { isTimeout, operationName } from "../../model/journal-entries.ts";
-import { storedName } from "../../model/stored-names.ts";
+import { shortKey, storedName } from "../../model/stored-names.ts";
 import { parseStoredValue } from "../../model/values.ts";
-import { NO_TIMEOUT } from "../../model/waits.ts";
+import { type Address, NO_TIMEOUT } from "../../model/waits.ts";
 import { rethrowUnstorable } from "../../stores/encoding-errors.ts";
 import type { JobDataEntry } from "../../stores/job-data.ts";
-import { deadlineNameOf, messagesByName, type OldestMessage } from "../../stores/waits.ts";
+import {
+  type AwaitedFacts,
+  channelOf,
+  channelsFor,
+  deadlineNameOf,
+  messagesByChannel,
+  type OldestMessage,
+} from "../../stores/waits.ts";
 import { duration, durationMs } from "../../validation/durations.ts";
 import { anyValue, check } from "../../validation/input.ts";
 import { messageParser, type ParseMessage } from "../execution/contracts.ts";
 import { asPermanent } from "../execution/errors.ts";
 import { type Execution, stateOf } from "../execution/execution.ts";
 import { currentTime, duringOutage } from "../execution/outage.ts";
-import { dueTime, type Journal, saveEntry } from "./journal.ts";
+import { dueTime, type Journal, saveEntry, type WriteEntry } from "./journal.ts";
 import {
   type Condition,
   checkName,
@@ -32,8 +39,10 @@ const optionsShape = /* @__PURE__ */ mapOf({ timeoutSeconds: duration }, { key: 
 /** What the calls of `receive` in one execution of a handler share. */
 export interface Receiver {
   readonly execution: Execution;
-  /** The oldest unread message with this name, which must be among those of `ends`. */
-  oldest(poll: Poll, name: string): Promise<OldestMessage | undefined>;
+  /** The oldest unread message that the `receive` with this name and key can take. */
+  oldest(poll: Poll, address: Address): Promise<OldestMessage | undefined>;
+  /** The channels that a poll reads in one statement. */
+  readonly polled: Set<string>;
   /**
    * When each open `receive` stops waiting, by message name and then by the operation's stored
    * name.
@@ -43,16 +52,25 @@ export interface Receiver {
 
 export function receiverOf(execution: Execution): Receiver {
   const ends: Receiver["ends"] = new Map();
-  const current = perPoll(() => readOldest(execution, [...ends.keys()]));
-  const oldest: Receiver["oldest"] = async (poll, name) =>
-    (poll.snapshot?.messages.has(name) ? poll.snapshot.messages : await current(poll)).get(name);
-  return { execution, oldest, ends };
+  const polled = new Set<string>();
+  const current = perPoll(() => readOldest(execution, [...polled]));
+  const oldest: Receiver["oldest"] = async (poll, address) => {
+    const channels = channelsFor(address);
+    const covers = (messages: AwaitedFacts["messages"]) => channels.every((c) => messages.has(c));
+    let messages = poll.snapshot?.messages;
+    if (!messages || !covers(messages)) messages = await current(poll);
+    // A call that has lost a race is no longer polled, but the handler can await it again.
+    if (!covers(messages)) messages = await readOldest(execution, channels);
+    const found = channels.flatMap((channel) => messages.get(channel) ?? []);
+    return found.sort((a, b) => a.rank - b.rank)[0];
+  };
+  return { execution, oldest, polled, ends };
 }
 
-async function readOldest(execution: Execution, names: readonly string[]) {
-  const read = () => execution.runtime.store.waits.oldestMessages(execution.record, names);
-  const refuse = rethrowUnstorable("the name of a message");
-  return messagesByName(names, await duringOutage(execution, read).catch(refuse));
+async function readOldest(execution: Execution, channels: readonly string[]) {
+  const read = () => execution.runtime.store.waits.oldestMessages(execution.record, channels);
+  const refuse = rethrowUnstorable("the name or key of a message");
+  return messagesByChannel(channels, await duringOutage(execution, read).catch(refuse));
 }
 
 /** An operation whose condition is a message or its timeout, whichever came first. */
@@ -111,39 +129,51 @@ function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Co
   const { at: until, since } = due;
   const ends = receiver.ends.get(name) ?? new Map<string, Instant>();
   receiver.ends.set(name, ends);
+  const key = options.key && shortKey(options.key);
+  const address = { name, key };
+  for (const channel of channelsFor(address)) receiver.polled.add(channel);
   let hasWaited = !due.isNew;
   let lastEnd: Instant | undefined;
 
-  /**
-   * Says until when the Job waits for this message name, so that `send` can tell if one is late.
-   */
-  const deadline = (): JobDataEntry => {
-    const at = ends.size === 0 ? NO_TIMEOUT : Math.max(...ends.values());
-    return { kind: "outcome", name: deadlineNameOf(name), value: "{}", at };
+  /** Says until when the Job waits for this name, and when this call ends if it has a key. */
+  const deadlines = (endsAt: Instant): readonly [JobDataEntry, ...JobDataEntry[]] => [
+    deadlineOf({ name }, ends.size === 0 ? NO_TIMEOUT : Math.max(...ends.values())),
+    ...(key === undefined ? [] : [deadlineOf(address, endsAt)]),
+  ];
+  const stopPolling = (): void => {
+    if (key !== undefined) receiver.polled.delete(channelOf(address));
   };
   const timeOut = async ({ end }: OperationControl): Promise<undefined> => {
-    await journal.save(stored, "{}", { position: end() });
+    // A call that has not waited has stored no deadline yet.
+    const withDeadline: WriteEntry = (job, step) =>
+      waits.writeEntries(job, [step, deadlineOf(address, until)]);
+    const write = key === undefined || hasWaited ? undefined : withDeadline;
+    await journal.save(stored, "{}", { position: end() }, write);
     ends.delete(stored);
+    stopPolling();
     return undefined;
   };
   /** Undefined if the message is gone, because another worker has taken the Job over. */
-  const jsonOf = async (message: OldestMessage): Promise<string | undefined> =>
-    message.value ?? (await readOldest(execution, [name])).get(name)?.value;
+  const jsonOf = async (message: OldestMessage): Promise<string | undefined> => {
+    const channel = channelOf(message);
+    return message.value ?? (await readOldest(execution, [channel])).get(channel)?.value;
+  };
   const read = async (message: OldestMessage, { end }: OperationControl): Promise<unknown> => {
     const position = end();
     const json = await jsonOf(message);
     for (const [other, at] of ends) if (other === stored || at === DROPPED) ends.delete(other);
     await journal.save(stored, json ?? "{}", { position }, async (job, step) =>
-      json === undefined ? false : waits.markRead(job, [step, deadline()], message),
+      json === undefined ? false : waits.markRead(job, [step, ...deadlines(DROPPED)], message),
     );
+    stopPolling();
     const value = parseStoredValue(json as string);
     return parse ? parse(value) : value;
   };
   /** The oldest unread message. Throws if the schema refuses it, which leaves it unread. */
   const checkedOldest = async (poll: Poll) => {
-    const message = await receiver.oldest(poll, name);
+    const message = await receiver.oldest(poll, address);
     const json = message && parse && (await jsonOf(message));
-    if (json) await parse(parseStoredValue(json));
+    if (json) await parse(parseStoredValue(json), message.key);
     return message;
   };
   return {
@@ -157,7 +187,8 @@ function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Co
         const run = (control: OperationControl) => read(message, control);
         return { at: Math.min(message.sentAt, until), rank: message.rank, run };
       }
-      if (until > poll.now) return { until, wait: { kind: "message", name, until } };
+      if (until > poll.now)
+        return { until, wait: { kind: "message", name, key: key ?? null, until } };
       return { at: until, rank: hasWaited ? RANK.first : RANK.last, run: timeOut };
     },
     async persist(endsAt, isKnown) {
@@ -165,10 +196,20 @@ function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Co
       if (endsAt === lastEnd || (due.isNew && until <= since)) return;
       lastEnd = endsAt;
       ends.set(stored, endsAt);
+      if (endsAt === DROPPED) stopPolling();
       // The store checks a watched Job when it begins to wait, so no message is missed.
-      if (!hasWaited) await due.persist((job, entry) => waits.watch(job, [entry, deadline()]));
-      else if (!isKnown) await saveEntry(execution, deadline());
+      const entries = deadlines(endsAt);
+      if (!hasWaited) await due.persist((job, entry) => waits.watch(job, [entry, ...entries]));
+      else if (!isKnown) {
+        const writeBoth: WriteEntry = (job) => waits.writeEntries(job, entries);
+        await saveEntry(execution, entries[0], key === undefined ? undefined : writeBoth);
+      }
       hasWaited = true;
     },
   };
+}
+
+/** The entry from which `send` tells whether a message to this address is late. */
+function deadlineOf(address: Address, at: Instant): JobDataEntry {
+  return { kind: "outcome", name: deadlineNameOf(channelOf(address)), value: "{}", at };
 }

@@ -8,11 +8,11 @@ import type { Columns, Row, Statement } from "../database.ts";
 import type { JobDataEntry } from "../job-data.ts";
 import {
   type AwaitedFacts,
-  awaitedNamesOf,
+  awaitedChannelsOf,
   byCall,
   type CallProgress,
   callsOf,
-  messagesByName,
+  messagesByChannel,
   type OldestMessage,
   type ParentCall,
   unreadMessageOf,
@@ -21,6 +21,7 @@ import {
 import { INDEX_ORDER } from "./base/builder.ts";
 import type { SqlDatabase, SqlDialect } from "./base/dialect.ts";
 import { JOB_KEY } from "./base/job-rows.ts";
+import { JOB_PARAMETERS, messageRows } from "./base/message-rows.ts";
 import { sqlChildSummaries, summariesOf } from "./child-summaries.ts";
 import { journalCache, NO_ROWS, type StampedRow, withRows } from "./journal-cache.ts";
 
@@ -50,9 +51,9 @@ export function journalReadMethods(database: SqlDatabase): Pick<WaitStore, ReadM
   const sql = readStatements(database);
   const summaries = sqlChildSummaries(database);
   const cache = journalCache();
-  const readMessages = (job: JobRecord, names: readonly string[]): Statement => [
+  const readMessages = (job: JobRecord, channels: readonly string[]): Statement => [
     sql.oldestMessages,
-    [...identityOf(job), JSON.stringify(names), "\n"],
+    [...identityOf(job), JSON.stringify(channels)],
   ];
   const readProgress = (items: readonly ParentCall[]): Statement => [
     sql.progress,
@@ -60,18 +61,18 @@ export function journalReadMethods(database: SqlDatabase): Pick<WaitStore, ReadM
   ];
   /** The statements that read what the Job was waiting for, and the decoder of their rows. */
   const readAwaited = (job: JobRecord, waits: readonly JobWaitFor[]) => {
-    const names = awaitedNamesOf(waits);
+    const channels = awaitedChannelsOf(waits);
     const ofChildren = waits.filter((wait) => wait.kind === "children");
     const calls = ofChildren.map(({ call }) => call);
     const small = ofChildren.filter(({ count }) => count <= AHEAD.children).slice(0, AHEAD.calls);
-    const messages = names.length > 0 ? readMessages(job, names) : undefined;
+    const messages = channels.length > 0 ? readMessages(job, channels) : undefined;
     const progress = calls.length > 0 ? readProgress(callsOf(job, calls)) : undefined;
     const lists = small.map(({ call }) => summaries.statementOf(job, call, AHEAD.bytes));
     const decode = (rowsOf: (statement?: Statement) => readonly Row[]): AwaitedFacts => {
       const all = small.map(({ call }, i) => [call, summariesOf(rowsOf(lists[i]))] as const);
       const whole = all.filter(([, one]) => one.bytes <= AHEAD.bytes && !one.rows.some(hasFailed));
       return {
-        messages: messagesByName(names, rowsOf(messages).map(messageOf)),
+        messages: messagesByChannel(channels, rowsOf(messages).map(messageOf)),
         progress: byCall(rowsOf(progress).map(progressOf)),
         children: new Map(whole),
       };
@@ -99,7 +100,8 @@ export function journalReadMethods(database: SqlDatabase): Pick<WaitStore, ReadM
     },
     progress: async (calls) => (await exec(...readProgress(calls))).map(progressOf),
     children: summaries.read,
-    oldestMessages: async (job, names) => (await exec(...readMessages(job, names))).map(messageOf),
+    oldestMessages: async (job, channels) =>
+      (await exec(...readMessages(job, channels))).map(messageOf),
   };
 }
 
@@ -116,12 +118,13 @@ const progressOf = ({ unfinished, failed, ...call }: Row): CallProgress =>
 
 /** $1 to $3 are the namespace, id and creation time of the Job, unless $1 is the batch `i`. */
 function readStatements(dialect: SqlDialect) {
-  const { table, rows, seq, indexedBy, jsonValues, strpos, entryStamp = "null" } = dialect;
+  const { table, rows, seq, indexedBy, jsonValues, entryStamp = "null" } = dialect;
   const [jobs, data] = [table("jobs"), table("job_data")];
   const ofJob = "d.namespace = $1 and d.id = $2 and d.created_at = $3";
   const inJournal = `${ofJob} and d.kind in ('outcome', 'step')
     and (d.kind = 'step' or substr(d.name, 1, length($4)) = $4)`;
-  const messageName = `substr(d.name, 1, ${strpos}(d.name, $5) - 1)`;
+  const { channel, unreadOf } = messageRows(dialect);
+  const isAwaited = `${channel("m")} in (select awaited.value from ${jsonValues("$4")} awaited)`;
   const anyChild = (status: string): string => `(select 1 from ${jobs} j
     ${indexedBy("jobs_children")}
     where parent_id = i."id" and namespace = i."namespace"
@@ -146,19 +149,14 @@ function readStatements(dialect: SqlDialect) {
     outcome: `select value from ${data} d where ${ofJob} and kind = 'outcome' and name = $4
       ${INDEX_ORDER}`,
 
-    /**
-     * Finds the oldest unread message for each name in the JSON array $4. In the name of an entry,
-     * $5 follows that of the message. Reading a message empties `value`.
-     */
+    /** Finds the oldest unread message of each channel in the JSON array $4. */
     oldestMessages: `select name, at, seq,
         case when row_number() over (order by seq) <= ${AHEAD.messages} then (
           select d.value from ${data} d
           where ${ofJob} and d.kind = 'message' and d.name = unread.name) end as value
-      from (select d.name, d.at, d.${seq} as seq,
-          row_number() over (partition by ${messageName} order by d.${seq}) as place
-        from ${data} d
-        where ${ofJob} and d.kind = 'message' and d.value <> ''
-          and ${messageName} in (select awaited.value from ${jsonValues("$4")} awaited)) unread
+      from (select sent.*, row_number() over (partition by ${channel("sent")} order by seq) as place
+        from (select m.name, m.at, m.${seq} as seq
+          from ${unreadOf(JOB_PARAMETERS, isAwaited)}) sent) unread
       where place = 1
       order by seq
       ${INDEX_ORDER}`,

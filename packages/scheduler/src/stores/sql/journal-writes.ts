@@ -54,7 +54,7 @@ export function entryWriteMethods(database: SqlDatabase): Pick<JobDataStore, Ent
 
 export function waitWriteMethods(
   database: SqlDatabase,
-): Pick<WaitStore, "watch" | "markRead" | "addChildren"> {
+): Pick<WaitStore, "watch" | "writeEntries" | "markRead" | "addChildren"> {
   const { execAll } = database;
   const sql = writeStatements(database);
   const { queueBehindStopping } = flowStatements(database);
@@ -67,6 +67,7 @@ export function waitWriteMethods(
   return {
     watch: (job, entries) =>
       execAll([[sql.watch, versionOf(job)], write(job, entries)]).then(hasApplied),
+    writeEntries: (job, entries) => execAll([write(job, entries)]).then(hasApplied),
     markRead: (job, entries, message) =>
       execAll([
         write(job, entries),

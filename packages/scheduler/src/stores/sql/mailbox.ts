@@ -1,14 +1,15 @@
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
-import { awaitsMessage, wakeUp } from "../../model/waits.ts";
+import { type Address, awaitsMessage, wakeUp } from "../../model/waits.ts";
 import { ignoreEnded, type Statement } from "../database.ts";
 import type { JobDataEntry } from "../job-data.ts";
 import { HAS_NOTICES } from "../notifications.ts";
 import type { Mailbox } from "../waits.ts";
-import { deadlineNameOf, entryNameOf, MAX_UNREAD, unreadMessageOf } from "../waits.ts";
+import { entryNameOf, MAX_UNREAD, unreadMessageOf } from "../waits.ts";
 import { INDEX_ORDER, nameWithin, select } from "./base/builder.ts";
 import type { SqlDatabase, SqlDialect } from "./base/dialect.ts";
 import { JOB_COLUMNS, JOB_KEY, jobOf, keyRows } from "./base/job-rows.ts";
+import { JOB_J, JOB_PARAMETERS, messageRows } from "./base/message-rows.ts";
 import { GUARD } from "./postgres-dialect.ts";
 import type { SqlWakes } from "./wakes.ts";
 
@@ -17,30 +18,33 @@ export function sqlMailbox(database: SqlDatabase, wakes: SqlWakes): Mailbox {
   const { exec, now } = database;
   const sql = mailboxStatements(database);
   /** Wakes the Job if it waits for this message. If that fails, the message's notice does it. */
-  const wake = async (job: JobRecord | undefined, name: string): Promise<void> => {
-    if (job !== undefined && awaitsMessage(job, [name], now())) {
+  const wake = async (job: JobRecord | undefined, message: Address): Promise<void> => {
+    if (job !== undefined && awaitsMessage(job, [message], now())) {
       const woken = await wakes.commit({ writes: [wakeUp(job, now())] }).catch(() => undefined);
       if (woken?.count === 1) return;
     }
     await wakes.announce({ hasNotices: true, hasEdges: false });
   };
-  return {
+  const mailbox: Mailbox = {
     async send({ namespace, id }, message, transaction) {
       const within = transaction === undefined ? undefined : database.within(transaction);
-      const key = [namespace, id, entryNameOf(message), deadlineNameOf(message.name)];
+      const key = [namespace, id, entryNameOf(message), message.call ?? null];
       const insert: Statement = [sql.send, [...key, message.value, now()]];
       const [[sent] = [], [waiting] = []] = within
         ? [await within(...insert)]
         : await database.execAll([insert, [sql.waiting, [namespace, id, now()]]]);
       if (sent !== undefined) {
         if (within) await database.notify("jobs", within, [HAS_NOTICES]).catch(ignoreEnded);
-        else await wake(waiting && jobOf(waiting), message.name);
+        else await wake(waiting && jobOf(waiting), message);
         return { status: "sent", isLate: Boolean(sent.late) };
       }
       const [job] = await (within ?? exec)(sql.whyNotSent, key);
       if (job === undefined) return { status: "unknown" };
       if (job.earlier === null) {
-        return { status: isTerminalJob(job.status as JobStatus) ? "finished" : "full" };
+        if (isTerminalJob(job.status as JobStatus)) return { status: "finished" };
+        const dropped = await (within ?? exec)(sql.dropLate, [namespace, id, job.created_at]);
+        if (dropped.length === 0) return { status: "full" };
+        return mailbox.send({ namespace, id }, message, transaction);
       }
       if (within === undefined) await database.awaitStandby?.();
       return { status: "repeated", isLate: Boolean(job.late) };
@@ -71,6 +75,7 @@ export function sqlMailbox(database: SqlDatabase, wakes: SqlWakes): Mailbox {
     addMark: async ({ namespace, id, createdAt }, name) =>
       (await exec(sql.addMark, [namespace, id, createdAt, name, now()])).length > 0,
   };
+  return mailbox;
 }
 
 /**
@@ -79,16 +84,24 @@ export function sqlMailbox(database: SqlDatabase, wakes: SqlWakes): Mailbox {
  */
 function mailboxStatements(dialect: SqlDialect) {
   const { table, rows, forEachRow, seq, rowLock, isUnlocked, returningChanged, orFail } = dialect;
+  const { channel, unreadOf, isPastDeadline, dropLate } = messageRows(dialect);
   const [jobs, data] = [table("jobs"), table("job_data")];
-  const messages = `${data} m where m.namespace = j.namespace and m.id = j.id
-    and m.created_at = j.created_at and m.kind = 'message'`;
   /**
-   * SQL that yields 1 if the message was sent at or after the deadline for receiving it. That
-   * deadline is stored in the `job_data` entry named $4.
+   * SQL that is true if the message of the Job $1, $2 is late. $4 is the stored name of its call,
+   * or null if it has no key. A call that an earlier release has ended has a step, but no deadline.
    */
-  const late = (message: string): string => `(select 1 from ${data} d
-    where d.namespace = $1 and d.id = $2 and d.created_at = ${message}.created_at
-      and d.kind = 'outcome' and d.name = $4 and d.at <= ${message}.at)`;
+  const isLate = (message: string): string => {
+    const isEarlier = `m.${seq} < ${message}.${seq} and ${channel("m")} = ${channel(message)}`;
+    return `(coalesce(${isPastDeadline(message)}, (select true from ${data} d
+        where d.namespace = $1 and d.id = $2 and d.created_at = ${message}.created_at
+          and d.kind = 'step' and d.name = cast($4 as text)))
+      or cast($4 as text) is not null and (
+        select true from ${unreadOf(["$1", "$2", `${message}.created_at`], isEarlier)} limit 1))`;
+  };
+  const earlier = `${data} e where e.namespace = j.namespace and e.id = j.id
+    and e.created_at = j.created_at and e.kind = 'message' and e.name = $3`;
+  const createdAt = `(select created_at from ${jobs}
+    where namespace = i."namespace" and id = i."id")`;
   return {
     /**
      * Inserts a message, if the Job is unfinished and has room for it. $3 is the entry's name, $5
@@ -97,32 +110,32 @@ function mailboxStatements(dialect: SqlDialect) {
     send: `insert into ${data} (namespace, id, created_at, kind, name, value, at)
       select namespace, id, created_at, 'message', $3, $5, $6 from ${jobs} j
       where namespace = $1 and id = $2 and status || '' in ('pending', 'running')
-        and (select count(*) from ${messages} and m.value <> '') < ${MAX_UNREAD}
+        and (select count(*) from (select 1 from ${unreadOf(JOB_J)}) unread) < ${MAX_UNREAD}
         ${GUARD}
       on conflict do nothing
-      returning ${late(nameWithin(data))} as late`,
+      returning ${isLate(nameWithin(data))} as late
+      ${INDEX_ORDER}`,
 
     /** Loads the Job if it is due only after $3, and no transaction has locked it. */
     waiting: `select ${JOB_COLUMNS} from ${jobs} j
       where namespace = $1 and id = $2 and due_at + 0 > $3 and ${isUnlocked("$1", "$2")}`,
 
-    whyNotSent: `select status, (select 1 from ${messages} and m.name = $3) as earlier,
-        (select ${late("m")} from ${messages} and m.name = $3 and m.value <> '') as late
-      from ${jobs} j where namespace = $1 and id = $2`,
+    whyNotSent: `select status, created_at, (select 1 from ${earlier}) as earlier,
+        (select e.value <> '' and ${isLate("e")} from ${earlier}) as late
+      from ${jobs} j where namespace = $1 and id = $2
+      ${INDEX_ORDER}`,
+
+    dropLate: `${dropLate} returning id ${INDEX_ORDER}`,
 
     /** Lists the unread messages of the Job that was created at $3. */
-    unread: `select name, at from ${data}
-      where namespace = $1 and id = $2 and created_at = $3 and kind = 'message' and value <> ''
-      order by ${seq}`,
+    unread: `select name, at from ${unreadOf(JOB_PARAMETERS)} ${INDEX_ORDER}`,
 
-    /**
-     * Loads the Jobs in $1, and whether each has an unread message. `order by m.name` keeps the
-     * planner on the primary key.
-     */
+    /** Loads the Jobs in $1, and whether each has an unread message. */
     load: `select ${JOB_COLUMNS}, j.has_waits,
-        (select 1 from ${messages} and m.value <> '' order by m.name limit 1) as unread
+        (select 1 from ${unreadOf(JOB_J)} limit 1) as unread
       from ${rows(JOB_KEY)} i
-      join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"`,
+      join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"
+      ${INDEX_ORDER}`,
 
     /** Lists up to $1 Jobs that have a notice, a sign that their wait may be over. */
     noticed: `select distinct namespace, id from ${table("notices")} limit $1`,
@@ -130,10 +143,8 @@ function mailboxStatements(dialect: SqlDialect) {
     /** Lists the unread messages of each Job. The limit keeps the planner from merging tables. */
     unreadOfEach: `select found.* from ${forEachRow(
       JOB_KEY,
-      `select m.namespace, m.id, m.name, m.at from ${data} m
-        where m.namespace = i."namespace" and m.id = i."id" and m.kind = 'message'
-          and m.value <> '' and m.created_at = (
-            select created_at from ${jobs} where namespace = i."namespace" and id = i."id")
+      `select m.namespace, m.id, m.name, m.at
+        from ${unreadOf(['i."namespace"', 'i."id"', createdAt])}
         limit ${MAX_UNREAD}`,
     )} found
       ${INDEX_ORDER}`,

@@ -9,7 +9,7 @@ import { where } from "./lists.ts";
  * The version of the SQL functions and triggers in `postgres/routines`. Raise it with any change to
  * them; a test compares it with a hash of their text.
  */
-export const ROUTINES_VERSION = 20;
+export const ROUTINES_VERSION = 21;
 
 /**
  * The name under which a routine's type or function is installed. Trigger functions have no version

@@ -3,10 +3,12 @@ import { splitWrites } from "../../model/sizes.ts";
 import type { Columns, Row, Statement } from "../database.ts";
 import type { EdgeState } from "../job-data.ts";
 import { emitter, HAS_NOTICES, worksOf } from "../notifications.ts";
+import { addressOf } from "../waits.ts";
 import type { Notice, PendingWork, WakeStore } from "../wakes.ts";
 import { INDEX_ORDER } from "./base/builder.ts";
 import type { JobDriver, SqlDatabase, SqlDialect } from "./base/dialect.ts";
 import { JOB_KEY } from "./base/job-rows.ts";
+import { JOB_J, messageRows } from "./base/message-rows.ts";
 import { EDGE, HAS_ENDED } from "./job-data-statements.ts";
 import { jobStatements } from "./job-statements.ts";
 import { type Waker, writeRows } from "./jobs.ts";
@@ -51,7 +53,7 @@ export function sqlWakes(database: SqlDatabase, { lockEdges }: JobDriver): SqlWa
         ...key,
         record,
         notices: pairsOf(row.notices).map(([cause, token]) => ({ ...key, cause, token }) as Notice),
-        unreadNames: listOf(row.unread),
+        unread: listOf(row.unread).map(addressOf),
         mayHaveUnfinishedChildren: row.unfinished !== null,
         isWatched: Boolean(row.has_waits),
       })),
@@ -125,8 +127,9 @@ const pairsOf = (json: unknown): readonly (readonly [string, string])[] =>
  */
 export function wakeStatements(dialect: SqlDialect) {
   const { table, rows, indexedBy, among, isUnlocked, rowLock, skipLocked } = dialect;
-  const { jsonArrayOf, strpos } = dialect;
-  const [jobs, data] = [table("jobs"), table("job_data")];
+  const { jsonArrayOf } = dialect;
+  const { channel, unreadOf } = messageRows(dialect);
+  const jobs = table("jobs");
   const [notices, edges] = [table("notices"), table("dependencies")];
   const unfinishedChild = `(select 1 from ${jobs} c ${indexedBy("jobs_children")}
     where c.parent_id = k.id and c.namespace = k.namespace
@@ -151,11 +154,10 @@ export function wakeStatements(dialect: SqlDialect) {
         end as edge
       ${INDEX_ORDER}`,
 
-    /** Reads the Jobs of up to $1 notices. A message's entry is named by `entryNameOf`. */
+    /** Reads the Jobs of up to $1 notices. */
     checks: `select ${jobOfKey}, k.notices, j.has_waits, ${unfinishedChild} as unfinished,
-        (select ${jsonArrayOf}(distinct substr(m.name, 1, ${strpos}(m.name, '\n') - 1))
-          from ${data} m where m.namespace = j.namespace and m.id = j.id
-            and m.created_at = j.created_at and m.kind = 'message' and m.value <> '') as unread
+        (select ${jsonArrayOf}(distinct ${channel("sent")})
+          from (select m.name from ${unreadOf(JOB_J)}) sent) as unread
       from (select namespace, id, ${jsonArrayOf}(cause || ' ' || token) as notices
         from (select * from ${notices} n where ${isUnlocked("n.namespace", "n.id")} limit $1) page
         group by namespace, id) k

@@ -54,7 +54,7 @@ export interface Execution extends History {
 /** More runs of one handler than this are an endless loop. */
 const MAX_RESUMPTIONS = 500;
 /** The methods of a store before which a worker can be interrupted. */
-const WRITES = ["tryWriteSteps", "markRead", "watch"];
+const WRITES = ["tryWriteSteps", "writeEntries", "markRead", "watch"];
 let serial = 0;
 
 /** Runs the program as a Job, sends its messages, and returns what happened. */

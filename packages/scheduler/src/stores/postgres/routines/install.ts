@@ -6,8 +6,10 @@
 import { MAX_STORED_KEY_BYTES } from "../../../model/flow-keys.ts";
 import { RUN_ID_PATTERN } from "../../../model/schedule.ts";
 import { DEFAULTED } from "../../../model/spec.ts";
+import { MAX_MESSAGE_KEY_BYTES } from "../../../model/stored-names.ts";
 import { parentMayRunSql } from "../../needed-outcomes.ts";
 import { HAS_NOTICES } from "../../notifications.ts";
+import { JOB_J, messageRows } from "../../sql/base/message-rows.ts";
 import { dependentMayRun } from "../../sql/job-data-statements.ts";
 import { jobStatements } from "../../sql/job-statements.ts";
 import {
@@ -140,6 +142,7 @@ function variablesOf(schema: string): Readonly<Record<string, string>> {
   const dialect = postgresDialect((name) => `${schema}.${name}`);
   const statements = jobStatements(dialect);
   const { removeData, removeEdges, setState } = statements.data;
+  const messages = messageRows(dialect);
   const named = (statement: string, ...names: readonly string[]): string =>
     statement.replaceAll(GUARD, "").replace(/\$(\d+)/g, (_, n) => String(names[n - 1]));
   return {
@@ -156,6 +159,9 @@ function variablesOf(schema: string): Readonly<Record<string, string>> {
     remove_related: named([removeData, removeEdges, setState].join(";\n"), "removed"),
     max_stored_key_bytes: `${MAX_STORED_KEY_BYTES}`,
     max_unread: `${MAX_UNREAD}`,
+    max_message_key_bytes: `${MAX_MESSAGE_KEY_BYTES}`,
+    unread_of_job: messages.unreadOf(JOB_J),
+    drop_late_messages: named(messages.dropLate, "job_namespace", "job_id", "job.created_at"),
     check_called_schema: refuseOtherSchema(schema, "called_schema"),
     check_trigger_schema: `-- routines version ${ROUTINES_VERSION}
       ${refuseOtherSchema(schema, "tg_table_schema")}`,

@@ -36,18 +36,21 @@ create or replace function :schema.send(
 returns void language plpgsql security definer set search_path = pg_catalog, pg_temp
 :pinned_plans as $$
 declare
-  checked constant jsonb := mesh.checked_options(options, array['namespace', 'idempotencyKey']);
+  checked constant jsonb := mesh.checked_options(options,
+    array['namespace', 'key', 'idempotencyKey']);
+  channel constant text := mesh.message_channel(name, checked ->> 'key');
   job_namespace constant text := coalesce(checked ->> 'namespace', 'default');
   job record;
 begin
   perform mesh.check_name('job_id', job_id, 500), mesh.check_name('name', name, 200);
-  select j.status, j.created_at, messages.* into job
-  from mesh.jobs j, lateral (
-    select count(*) filter (where m.value <> '') as unread,
-      bool_or(m.name = send.name || chr(10) || (checked ->> 'idempotencyKey')) as is_repeated
-    from mesh.job_data m
-    where m.namespace = j.namespace and m.id = j.id and m.created_at = j.created_at
-      and m.kind = 'message') messages
+  select j.status, j.created_at,
+    (select count(*) from (select from :unread_of_job) messages) as unread,
+    (select true from mesh.job_data m
+      where m.namespace = j.namespace and m.id = j.id and m.created_at = j.created_at
+        and m.kind = 'message' and m.name = channel || chr(10) || (checked ->> 'idempotencyKey')
+    ) as is_repeated
+  into job
+  from mesh.jobs j
   where j.namespace = job_namespace and j.id = job_id;
   if not found then
     raise no_data_found using message = format('there is no Job %s in %s', job_id, job_namespace),
@@ -59,12 +62,15 @@ begin
       message = format('the message %s was not sent to %s: the Job has finished', name, job_id),
       hint = 'Send messages only to a Job that is pending or running.';
   elsif job.unread >= :max_unread then
-    raise program_limit_exceeded using
-      message = format('no message was sent to %s: a Job can have at most %s unread messages',
-        job_id, :max_unread),
-      hint = 'Send it once some were received.';
+    :drop_late_messages;
+    if not found then
+      raise program_limit_exceeded using
+        message = format('no message was sent to %s: a Job can have at most %s unread messages',
+          job_id, :max_unread),
+        hint = 'Send it once some were received.';
+    end if;
   end if;
-  perform mesh.add_message(job_namespace, job_id, job.created_at, name,
+  perform mesh.add_message(job_namespace, job_id, job.created_at, channel,
     mesh.checked_value('value', value, max_kib => 64, max_levels => 1000),
     checked ->> 'idempotencyKey', floor(date_part('epoch', clock_timestamp()) * 1000)::bigint);
 end $$;
@@ -127,6 +133,9 @@ begin
   when name in ('id', 'group', 'idempotencyKey') then
     is_met := length(string) between 1 and 200 and string !~ '[[:cntrl:]]';
     rule := 'a string of 1 to 200 characters, without control characters';
+  when name = 'key' then
+    is_met := string is not null;
+    rule := 'a string';
   when name = 'namespace' then
     is_met := length(string) <= 63 and string ~ '^[a-z0-9]([a-z0-9-]*[a-z0-9])?$';
     rule := '1 to 63 lower-case letters, digits and inner hyphens';

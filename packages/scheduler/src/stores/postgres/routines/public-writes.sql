@@ -196,14 +196,30 @@ begin
   return true;
 end $$;
 
--- Stores a message, unless the Job has one with this name and key. Without a key, it gets a new one.
+-- As channelOf in stores/waits.ts, with the shortKey of model/stored-names.ts.
+create or replace function mesh.message_channel(message_name text, call_key text)
+returns text language plpgsql immutable as $$
+declare
+  bytes constant bytea := convert_to(call_key, 'UTF8');
+  printable constant text := regexp_replace(call_key, e'[\x01-\x1f]', ' ', 'g');
+begin
+  if call_key is null then
+    return message_name;
+  elsif printable = call_key and length(bytes) <= :max_message_key_bytes then
+    return message_name || chr(9) || call_key;
+  end if;
+  return message_name || chr(9) || left(printable, 40) || '... '
+    || left(encode(sha256(bytes), 'hex'), 32);
+end $$;
+
+-- Stores a message, unless its channel has one with this idempotency key, which is new if null.
 create or replace function mesh.add_message(job_namespace text, job_id text, job_created_at bigint,
-  message_name text, message jsonb, message_key text, sent_at bigint)
+  channel text, message jsonb, idempotency_key text, sent_at bigint)
 returns void language plpgsql as $$
 begin
   insert into mesh.job_data (namespace, id, created_at, kind, name, value, at)
   values (job_namespace, job_id, job_created_at, 'message',
-    message_name || chr(10) || coalesce(message_key, chr(10) || mesh.new_id()),
+    channel || chr(10) || coalesce(idempotency_key, chr(10) || mesh.new_id()),
     jsonb_build_object('value', message)::text, sent_at)
   on conflict do nothing;
   perform mesh.notify_workers(:has_notices);
