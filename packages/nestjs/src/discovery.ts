@@ -1,4 +1,10 @@
-import type { CronJobInput, FailedJob, JobContext, UndoContext } from "@mesh/scheduler";
+import {
+  type CronJobInput,
+  type FailedJob,
+  type JobContext,
+  replayAfterWait,
+  type UndoContext,
+} from "@mesh/scheduler";
 import { ContextIdFactory, type DiscoveryService, ModuleRef } from "@nestjs/core";
 import { declarationsOf } from "./decorators.ts";
 import type { WorkOption } from "./options.ts";
@@ -123,8 +129,9 @@ function methodOf(
   throw new TypeError(`${name} is not a function: decorate a method, not a getter`);
 }
 
-/** Each attempt is a request of its own, in which `REQUEST` is the context. */
+/** Each run of the handler is a request of its own, in which `REQUEST` is the context. */
 function resolveFor(provider: Provider, context: Argument): Promise<unknown> {
+  replayAfterWait(context);
   const moduleRef = provider.host?.getProviderByKey(ModuleRef).instance as ModuleRef;
   const contextId = ContextIdFactory.create();
   moduleRef.registerRequestByContextId(context, contextId);

@@ -61,9 +61,12 @@ export interface Input {
   readonly call?: string;
 }
 
-/** The behaviour that makes a handler call each function of its context but `enqueue*`. */
+/**
+ * The behaviour that makes a handler call each function of its context but `enqueue*`, and
+ * `patched`, which writes as a step does.
+ */
 export const CONTEXT_CALLS: Readonly<
-  Record<Exclude<FunctionsOf<HandlerContext>, "enqueue" | "enqueueMany">, Behaviour | Wait>
+  Record<Exclude<FunctionsOf<HandlerContext>, "enqueue" | "enqueueMany" | "patched">, Behaviour | Wait>
 > = {
   step: { step: "before" },
   progress: { reports: true },

@@ -34,6 +34,7 @@ export {
   StepTimeoutError,
   StoreError,
 } from "./errors/errors.ts";
+export { replayAfterWait } from "./handlers/context.ts";
 export { RateLimitError } from "./handlers/execution/rate-limit.ts";
 export { RetryAfterError } from "./handlers/execution/retry-after.ts";
 export type { JobsFilter } from "./inspect/filter.ts";
@@ -73,6 +74,7 @@ export type {
   FailedJobContext,
   HandlerContext,
   JobHandlers,
+  PatchOptions,
   ReceiveOptions,
 } from "./model/handler-context.ts";
 export type { JobTemplate } from "./model/schedule.ts";

@@ -247,7 +247,7 @@ export interface JobLink {
 export interface StepRow {
   /** As it is stored, and as `job` returns it. */
   readonly name: string;
-  readonly kind: "step" | "message" | "children";
+  readonly kind: "step" | "message" | "children" | "patch";
   /** The name and key that the handler gave it. */
   readonly label: string;
   readonly at: At;

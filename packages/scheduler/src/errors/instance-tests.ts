@@ -29,12 +29,16 @@ export function holdInstanceTests(holder: object): void {
   currentHolders()?.add(holder);
 }
 
-/** The hook slows every failing `instanceof` of an error class, so the last holder removes it. */
-export function releaseInstanceTests(holder: object): void {
+/**
+ * The hook slows every failing `instanceof` of an error class, so the last holder removes it.
+ * Returns whether `holder` was one.
+ */
+export function releaseInstanceTests(holder: object): boolean {
   released.add(holder);
   const holders = currentHolders();
-  if (holders?.delete(holder) && holders.size === 0)
-    Reflect.deleteProperty(Error, Symbol.hasInstance);
+  if (!holders?.delete(holder)) return false;
+  if (holders.size === 0) Reflect.deleteProperty(Error, Symbol.hasInstance);
+  return true;
 }
 
 const currentHolders = (): Set<object> | undefined =>

@@ -23,6 +23,7 @@ import { encodeResult, parseNow } from "./execution/contracts.ts";
 import { leaseLost, SNOOZE } from "./execution/errors.ts";
 import {
   type Execution,
+  inSpanOf,
   isInterruption,
   type Reporter,
   type Steps,
@@ -41,7 +42,7 @@ const getterOf = (read: (execution: Execution) => unknown): PropertyDescriptor =
   enumerable: true,
   configurable: true,
   get(this: WithExecution): unknown {
-    return read(this[EXECUTION]);
+    return read(latestOf(this[EXECUTION]));
   },
 });
 const SIGNAL = /* @__PURE__ */ getterOf(signalOf);
@@ -60,25 +61,29 @@ type Functions = Pick<
   | "complete"
 >;
 
-function functionsOf(execution: Execution): Functions {
+function functionsOf(first: Execution): Functions {
   return {
     step: (name: string, run: (context: StepContext) => unknown, options?: StepOptions) =>
-      stepsOf(execution).step(name, run, options),
-    children: (name, jobs, options) => stepsOf(execution).children(name, jobs, options),
-    receive: (name, options) => stepsOf(execution).receive(name, options),
-    enqueue: (job, options) => enqueueFrom(execution, "enqueue", job, options),
-    enqueueMany: (jobs, options) => enqueueFrom(execution, "enqueueMany", jobs, options),
-    progress: (value) => reporterOf(execution).progress(parseNow(execution, "progress", value)),
-    log: (text) => reporterOf(execution).log(text),
-    snooze: (options) => snooze(execution, options),
-    complete: (options) => complete(execution, options),
+      stepsOf(latestOf(first)).step(name, run, options),
+    children: (name, jobs, options) => stepsOf(latestOf(first)).children(name, jobs, options),
+    receive: (name, options) => stepsOf(latestOf(first)).receive(name, options),
+    patched: (name, options) => stepsOf(latestOf(first)).patched(name, options),
+    enqueue: (job, options) => enqueueFrom(latestOf(first), "enqueue", job, options),
+    enqueueMany: (jobs, options) => enqueueFrom(latestOf(first), "enqueueMany", jobs, options),
+    progress: (value) => reporterOf(latestOf(first)).progress(parseNow(first, "progress", value)),
+    log: (text) => reporterOf(latestOf(first)).log(text),
+    snooze: (options) => snooze(latestOf(first), options),
+    complete: (options) => complete(latestOf(first), options),
   };
 }
+
+/** The execution in which the handler that `first` has invoked runs now, or has last run. */
+export const latestOf = (first: Execution): Execution => first.latest ?? first;
 
 /** Creates the steps and the reporter on first use, so that other handlers do not pay for them. */
 function stepsOf(execution: Execution): Steps {
   execution.reporter ??= createReporter(execution, attemptNumber(execution.record));
-  execution.steps ??= createSteps(execution, (reason) => dropHandler(execution, reason));
+  execution.steps ??= createSteps(execution, dropHandler);
   return execution.steps;
 }
 
@@ -110,7 +115,7 @@ function enqueueFrom<Result>(
   const namespace = options?.namespace ?? record.namespace;
   const own = isPlainMap(options) ? { ...options, namespace } : options;
   const send = (given: EnqueueOptions) =>
-    runtime.calls?.()[call](jobs as never, given) as Promise<Result>;
+    inSpanOf(execution, () => runtime.calls?.()[call](jobs as never, given) as Promise<Result>);
   // Do not retry inside the handler's transaction, because an outage ends that transaction too.
   if (!isPlainMap(own) || own.transaction !== undefined) return send(own);
   const repeatable: EnqueueOptions & Repeatable = { ...own, [EARLIER_IDS]: [] };
@@ -152,7 +157,16 @@ export function contextOf(execution: Execution): HandlerContext {
 
 /** The execution of a context that `contextOf` made. */
 export const executionOf = (context: JobContext): Execution =>
-  (context as JobContext & WithExecution)[EXECUTION];
+  latestOf((context as JobContext & WithExecution)[EXECUTION]);
+
+/**
+ * Makes the Job of this context run its handler from the start after its next wait. It is for a
+ * framework that gives each run a scope of its own, and does nothing for any other object.
+ */
+export function replayAfterWait(context: object): void {
+  const first = (context as Partial<WithExecution>)[EXECUTION];
+  if (first) latestOf(first).mustReplay = true;
+}
 
 /** Calls `run`, the user's handler function, while tracking the promises that it awaits. */
 export function enterHandler(context: object, run: () => unknown): unknown {
@@ -192,6 +206,7 @@ const snoozeShape = /* @__PURE__ */ mapOf(
 function snooze(execution: Execution, options: Parameters<Functions["snooze"]>[0]): Snoozed {
   const steps = stepsOf(execution);
   check(options, snoozeShape, "snooze received invalid options");
+  execution.mustReplay = true;
   if (steps.isInert()) return SNOOZE as Snoozed;
   const { store } = execution.runtime;
   const delayMs = durationMs(options.seconds);

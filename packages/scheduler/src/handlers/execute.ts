@@ -8,46 +8,69 @@ import { asMeshHandler } from "../model/handler-frame.ts";
 import { readJob } from "../model/job-state.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { parseValue } from "../validation/schema.ts";
-import { attemptNumber, contextOf, enterHandler, executionOf } from "./context.ts";
+import { attemptNumber, contextOf, enterHandler, executionOf, latestOf } from "./context.ts";
 import { endHandler, failureOf } from "./ending.ts";
 import { encodeResult, parseResult } from "./execution/contracts.ts";
 import { asMiddleware, untilDropped } from "./execution/drop.ts";
 import { SNOOZE } from "./execution/errors.ts";
 import type { Execution } from "./execution/execution.ts";
-import { watcherOf } from "./steps/steps.ts";
+import { type KeptHandler, keptHandlerOf, watcherOf } from "./steps/steps.ts";
 
 const SUCCESS = { status: "stopped", exitCode: 0 } as const;
 
-/** Invokes the handler. The execution's worker is told later how it ended. */
+/** Invokes the handler, or continues a kept one. The worker is told later how it has ended. */
 export function execute(handler: Handler, execution: Execution): void {
+  const kept = execution.record.history === undefined ? undefined : keptHandlerOf(execution);
+  if (kept === undefined) invoke(handler, execution);
+  else void inNeutralContext(() => continueKept(kept, handler, execution));
+}
+
+async function continueKept(kept: KeptHandler, handler: Handler, execution: Execution) {
+  const resume = await kept.prepare(execution);
+  if (resume === undefined) return invoke(handler, execution);
+  const { record, runtime } = execution;
+  runtime.telemetry?.around(contextOf(execution), record, () => undefined, execution);
+  resume();
+}
+
+function invoke(handler: Handler, execution: Execution): void {
   const { record } = execution;
   const around = execution.runtime.telemetry?.around;
   const context = contextOf(execution);
   const own = ownFunctions.get(handler);
   execution.watcher = watcherOf(own ?? handler, record);
-  const invoke = (): unknown => {
+  const call = (): unknown => {
     checkSqlCall(execution);
     return (handler as Handler<unknown>)(context);
   };
-  const run = own ? invoke : () => enterHandler(context, invoke);
+  const run = own ? call : () => enterHandler(context, call);
   const traced = around && (() => around(context, record, () => asMeshHandler(run), execution));
   // The handler runs outside the worker's async context. So does a lazy thenable that it returns,
   // such as an ORM query.
   const result = inNeutralContext(() => asMeshHandler(traced ?? run));
-  const end = (ending: AttemptEnding): void => endHandler(execution, ending);
   void result.then(
-    (value) => {
-      // Subscribing would do the work twice if the handler has subscribed too.
-      if (isObservable(value)) {
-        const message = `the handler returned an Observable: ${helpFor("Observable")}`;
-        return end(failureOf(new PermanentError(message)));
-      }
-      const checked = parseResult(execution, value);
-      if (checked) return checked.then((json) => end({ ...SUCCESS, result: json }));
-      return end(successOf(execution, value));
-    },
-    (error: unknown) => end(failureOf(error)),
+    (value) => endWith(settled(execution), value),
+    (error: unknown) => endHandler(settled(execution), failureOf(error)),
   );
+}
+
+/** The execution in which a handler has settled. Nothing of that handler is left to keep. */
+function settled(first: Execution): Execution {
+  const execution = latestOf(first);
+  execution.mustReplay = true;
+  return execution;
+}
+
+function endWith(execution: Execution, value: unknown): void {
+  // Subscribing would do the work twice if the handler has subscribed too.
+  if (isObservable(value)) {
+    const message = `the handler returned an Observable: ${helpFor("Observable")}`;
+    endHandler(execution, failureOf(new PermanentError(message)));
+    return;
+  }
+  const checked = parseResult(execution, value);
+  if (checked) void checked.then((result) => endHandler(execution, { ...SUCCESS, result }));
+  else endHandler(execution, successOf(execution, value));
 }
 
 /** Fails an invalid Job from SQL. A manual retry runs it without its invalid options. */

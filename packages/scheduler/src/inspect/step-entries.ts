@@ -2,7 +2,13 @@
 
 import type { JobWaitFor } from "@mesh/jobs";
 import type { WaitRow } from "@mesh/views";
-import { BOOKKEEPING, type Created, parseName, type Tries } from "../model/journal-entries.ts";
+import {
+  BOOKKEEPING,
+  type CallKind,
+  type Created,
+  parseName,
+  type Tries,
+} from "../model/journal-entries.ts";
 import type { JobRecord } from "../model/records.ts";
 import { LABEL_LENGTH, labelOf } from "../model/stored-names.ts";
 import { decodeOutcome } from "../model/values.ts";
@@ -17,7 +23,7 @@ const CUT_HASH = / \(key [\w-]{0,16}(?:\)(?: \(?[a-z]*)?)?$/;
 
 /** A finished step, a received message, a timeout, or the creation of children. */
 export interface StoredOperation {
-  readonly kind: "step" | "message" | "children";
+  readonly kind: CallKind;
   /** As it is stored. */
   readonly name: string;
   /** The name and key that the handler gave it. */

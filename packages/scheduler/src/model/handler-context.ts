@@ -54,6 +54,8 @@ export interface HandlerContext<Input = unknown> extends JobContext<Input> {
     name: string,
     options: ReceiveOptions,
   ) => Promise<Stored<T> | undefined>;
+  /** False if the Job had passed this point before a deploy added this call, and true otherwise. */
+  readonly patched: (name: string, options?: PatchOptions) => Promise<boolean>;
 }
 
 /** The argument that the scheduler passes to `onFailed`. */
@@ -113,6 +115,12 @@ export interface ReceiveOptions {
    * Tells calls of one name apart, as in a loop, also for `send`. A repeated key gets the first
    * result.
    */
+  readonly key?: string | undefined;
+}
+
+/** The options of `patched`. */
+export interface PatchOptions {
+  /** Tells calls of one name apart, as in a loop. Without it, the first call decides for all. */
   readonly key?: string | undefined;
 }
 

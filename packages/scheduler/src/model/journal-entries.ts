@@ -105,12 +105,10 @@ export interface Created {
   readonly budget: number;
 }
 
+export type CallKind = "step" | "children" | "message" | "patch";
+
 /** The name under which a call's outcome is stored. */
-export function operationName(
-  kind: "step" | "children" | "message",
-  name: string,
-  key: string | undefined,
-): string {
+export function operationName(kind: CallKind, name: string, key: string | undefined): string {
   const keyed = key === undefined ? name : storedName("key", name, key);
   return kind === "step" ? keyed : `${keyed} (${kind})`;
 }
@@ -131,6 +129,10 @@ export function unlabelledOf(
 /** Whether the entry records that a `receive` has timed out. A message is never undefined. */
 export const isTimeout = (name: string, entry: Partial<Entry>): boolean =>
   name.endsWith(" (message)") && !("value" in entry);
+
+/** Whether the entry of a call shows work that was done, so that earlier errors were handled. */
+export const isSuccess = (name: string, entry: Partial<Entry>): boolean =>
+  !isTimeout(name, entry) && !name.endsWith(" (patch)");
 
 /**
  * Marks the parts of a result that an entry of format 8 lists as lost.
@@ -159,7 +161,8 @@ export const asField = (name: string, value: unknown): object => ({
 /** Empty for an entry that is judged only by its content. */
 function fieldNameOf(name: string, value: unknown): string {
   const { kind, label } = parseName(name);
-  if (value === undefined || kind === "children" || BOOKKEEPING.test(name)) return "";
+  if (value === undefined || kind === "children" || kind === "patch" || BOOKKEEPING.test(name))
+    return "";
   if (typeof value === "object" && USES_CREDENTIAL.test(label)) return "";
   if (!name.startsWith(" (key ", label.length)) return label;
   // The label joins the name and the key with a space, and both can have spaces of their own.
@@ -167,9 +170,7 @@ function fieldNameOf(name: string, value: unknown): string {
   return names.find((one) => isCredential(one, value)) ?? names.at(-2) ?? label;
 }
 
-type CallKind = Parameters<typeof operationName>[0];
-
-const SUFFIXES = /(?: \(key [\w-]{16}\))?(?: \((children|message)\))?$/;
+const SUFFIXES = /(?: \(key [\w-]{16}\))?(?: \((children|message|patch)\))?$/;
 
 /** The kind of a stored call, and the name and key that the handler gave it. */
 export function parseName(name: string): { readonly kind: CallKind; readonly label: string } {

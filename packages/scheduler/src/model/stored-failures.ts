@@ -86,18 +86,26 @@ export function segmentsBefore(
   return changed;
 }
 
-/** The stored failures that no segment has forgotten, each with whether its round has ended. */
-export function readFailures(state: WorkState, entryOf: (name: string) => Entry | undefined) {
+/**
+ * The stored failures that no segment has forgotten, each with whether its round has ended. With
+ * `from`, only the segments from that index on count.
+ */
+export function readFailures(
+  state: WorkState,
+  entryOf: (name: string) => Entry | undefined,
+  from?: number,
+) {
+  const first = from ?? 0;
   const read = (series: "errors" | "failures"): Segment[] => {
     const found: Segment[] = [];
     for (let last: Segment | undefined; ; last = found.at(-1)) {
-      const next = entryOf(segmentName(series, found.length))?.value as Segment | undefined;
+      const next = entryOf(segmentName(series, first + found.length))?.value as Segment | undefined;
       if (!next || (last && next.restartCount + next.snoozes < last.restartCount + last.snoozes))
         return found;
       found.push(next);
     }
   };
-  const [older, segments] = [read("errors"), read("failures")];
+  const [older, segments] = [from === undefined ? read("errors") : [], read("failures")];
   const stored = new Map<number, readonly [Failure, isEarlier: boolean]>();
   const forgotten = new Set<number>();
   let lastOrder = 0;
@@ -116,5 +124,6 @@ export function readFailures(state: WorkState, entryOf: (name: string) => Entry 
   }
   const current = segments.filter((segment) => isCurrentRound(state, segment));
   const overtakers = current.flatMap((segment) => segment.overtakers ?? []);
-  return { overtakers, count: segments.length, stored: [...stored.values()], forgotten, lastOrder };
+  const count = first + segments.length;
+  return { overtakers, count, stored: [...stored.values()], forgotten, lastOrder };
 }

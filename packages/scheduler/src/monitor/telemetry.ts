@@ -55,6 +55,7 @@ const startedRuntimes = /* @__PURE__ */ new Set<Runtime>();
 const byProvider = /* @__PURE__ */ new WeakMap<MeterProvider, Instruments & { meter: Meter }>();
 
 function telemetryOf({
+  context: contexts,
   trace,
   metrics,
   SpanKind,
@@ -65,6 +66,7 @@ function telemetryOf({
   const hasMetrics = (): boolean => meters().meter !== createNoopMeter();
   const hasTraces = (): boolean => Reflect.get(globalThis, REGISTRY)?.trace !== undefined;
   const spans = new WeakMap<object, { span: Span; work: string; startedAt: number }>();
+  const ofAttempts = new WeakSet<Span>();
   return {
     trace() {
       const span = trace.getActiveSpan()?.spanContext();
@@ -85,9 +87,15 @@ function telemetryOf({
       return trace.getTracer(NAME).startActiveSpan(`${OPERATION} ${work}`, options, (span) => {
         meters().recordWait(waitMsOf(record) / 1000, { "mesh.work": work });
         spans.set(attempt, { span, work, startedAt: performance.now() });
+        ofAttempts.add(span);
         // A lazy thenable, such as an ORM query, must start inside the span.
         return Promise.resolve(run());
       });
+    },
+    within(attempt, run) {
+      const [active, own] = [trace.getActiveSpan(), spans.get(attempt)?.span];
+      if (!active || !own || !ofAttempts.has(active)) return run();
+      return contexts.with(trace.setSpan(contexts.active(), own), run);
     },
     end(attempt, read) {
       const found = spans.get(attempt);

@@ -103,6 +103,8 @@ export interface Telemetry {
   trace(): string | undefined;
   /** Starts the span of an attempt. */
   readonly around: Around;
+  /** Calls `run` in that span, if the active span is that of another attempt. */
+  within?<T>(attempt: object, run: () => T): T;
   /** Ends that span, if there is one, as of the end of the handler `agoMs` earlier. */
   end?(attempt: object, read: () => AttemptResult & { readonly agoMs: number }): void;
   count(event: SchedulerEvent): void;

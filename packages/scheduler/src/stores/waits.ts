@@ -54,11 +54,22 @@ export const byCall = (progress: readonly CallProgress[]): AwaitedFacts["progres
 /** An entry of the kind `step`, or the `outcome` of a call, whose value is null if it is large. */
 export type JournalRow =
   | (JobDataEntry & { readonly kind: "step" })
-  | { readonly kind: "outcome"; readonly name: string; readonly value: string | null };
+  | (Pick<JobDataEntry, "name" | "at"> & {
+      readonly kind: "outcome";
+      readonly value: string | null;
+    });
+
+/** A journal row has no larger outcome, because a worker keeps every row of a Job in memory. */
+export const MAX_ROW_OUTCOME_BYTES = 64 * 1024;
+
+/** Identifies a row of a journal that is never overwritten. */
+export type JournalAnchor = Omit<JournalRow, "value">;
 
 export interface Resumption {
-  /** In the order of their first writes. */
+  /** In the order of their last writes. */
   readonly journal: readonly JournalRow[];
+  /** False if `journal` has only the rows that were written after the anchor. */
+  readonly isWhole: boolean;
   readonly awaited: AwaitedFacts;
 }
 
@@ -96,8 +107,11 @@ export interface WaitStore {
    * run again after a retry.
    */
   held(jobs: readonly JobKey[]): Promise<readonly JobKey[]>;
-  /** Reads, in one round trip, what a Job needs to run again after these waits. */
-  resume(job: JobRecord, waits: readonly JobWaitFor[]): Promise<Resumption>;
+  /**
+   * Reads, in one round trip, what a Job needs to run again after these waits. If the row `anchor`
+   * exists, the cost does not depend on the rows before it.
+   */
+  resume(job: JobRecord, waits: readonly JobWaitFor[], anchor?: JournalAnchor): Promise<Resumption>;
   /**
    * Stores the entries of a wait, and from now on adds a `Notice` when this running Job is queued
    * again or ends. Returns false, and does neither, if the Job has changed.

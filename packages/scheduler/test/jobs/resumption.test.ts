@@ -21,17 +21,6 @@ resumptionContract("SQLite", (now) => sqliteStore(":memory:", { now }));
 const DAY = { timeoutSeconds: 86_400 };
 
 it.each([
-  [1_000, "succeeded"],
-  [1_001, "failed"],
-])("%d calls that all wait leave the Job %s", async (length, status) => {
-  const { run } = schedulerOf(async ({ receive }) => {
-    const waits = Array.from({ length }, (_, i) => receive(`device ${i}`, DAY));
-    await Promise.all(waits);
-  });
-  expect((await run()).status).toBe(status);
-});
-
-it.each([
   ["a promise", () => setTimeout(100).then(() => Promise.reject(new Error("timeout")))],
   ["a function", async () => Promise.reject(new Error(await setTimeout(100, "timeout")))],
 ])("a stored step beats a timer that is %s, in a retry and after a wait", async (_, timer) => {

@@ -13,6 +13,7 @@ export const isInMiddleware = (): boolean => inMiddleware.getStore() === true;
 
 /** Registers the `reject` of a promise that middleware awaits. */
 export function rejectAtDrop(execution: Execution, reject: (reason: unknown) => void): void {
+  execution.mustReplay = true;
   execution.dropListeners ??= [];
   execution.dropListeners.push(reject);
 }

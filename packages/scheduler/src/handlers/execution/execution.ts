@@ -1,5 +1,5 @@
-// An *attempt* is stored, and survives snoozes and waits. An *execution* is one invocation of the
-// handler, so an attempt has one execution, and one more each time that it resumes.
+// An *attempt* is stored, and survives snoozes and waits. An *execution* invokes the handler or
+// continues a kept one, so an attempt has one execution, and one more each time that it resumes.
 
 import type { Instant } from "@mesh/input";
 import type { JobWaitFor } from "@mesh/jobs";
@@ -25,7 +25,7 @@ import type { RateLimit } from "./rate-limit.ts";
  */
 export type Stage = "running" | "failing" | "awaitingHook" | "awaitingSuccessor" | "storing";
 
-/** One invocation of a handler. The worker creates it, with all fields, in `startExecution`. */
+/** The worker creates an execution, with all fields, in `startExecution`. */
 export interface Execution {
   readonly runtime: WorkerRuntime;
   readonly worker: Supervisor;
@@ -50,6 +50,12 @@ export interface Execution {
   dropReason: unknown;
   /** They reject what middleware awaits. Undefined without middleware. */
   dropListeners: ((reason: unknown) => void)[] | undefined;
+  /** Set if the handler cannot be kept at a wait, or has moved on since. */
+  mustReplay: boolean;
+  /** For an execution that continues a kept handler: the one that has invoked that handler. */
+  first: Execution | undefined;
+  /** For that first execution: the one that has last continued its handler. */
+  latest: Execution | undefined;
   /** The handler's last call of `snooze`. */
   snooze: Snooze | undefined;
   /** Set once the handler has called `complete`. Resolves to its write, unless that failed. */
@@ -73,7 +79,7 @@ export interface Supervisor {
 }
 
 /** The steps and waits of an execution. `handlers/steps` implements them. */
-export interface Steps extends Pick<HandlerContext, "children" | "receive"> {
+export interface Steps extends Pick<HandlerContext, "children" | "receive" | "patched"> {
   step(name: string, run: (context: StepContext) => unknown, options?: StepOptions): Promise<never>;
   /** Whether the handler can change nothing: it is dropped, or a `fatal` error has failed it. */
   isInert(): boolean;
@@ -149,6 +155,12 @@ export const isFirstClaim = ({ record }: Execution): boolean =>
 /** The snooze that the handler has asked for, unless a step has taken it. */
 export const snoozeOf = ({ snooze }: Execution): Unmet | undefined =>
   snooze?.status === "taken" ? undefined : snooze;
+
+/** Calls `run` in this execution's span, if the caller is in that of a kept handler's earlier one. */
+export function inSpanOf<T>(execution: Execution, run: () => T): T {
+  const { telemetry } = execution.runtime;
+  return execution.first && telemetry?.within ? telemetry.within(execution, run) : run();
+}
 
 export function signalOf(execution: Execution): AbortSignal {
   execution.controller ??= new AbortController();

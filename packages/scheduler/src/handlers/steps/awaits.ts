@@ -86,10 +86,20 @@ export interface PlainAwait {
  * The pending awaits of plain promises, such as timers and queries outside any step. If the graph
  * is incomplete, promises of uncertain kind are left out.
  */
-export const plainAwaitsIn = ({ pending, isComplete }: Graph): readonly PlainAwait[] =>
-  [...pending.keys()]
-    .filter((node) => node.kind === "plain" && !isWrapping(node) && (isComplete || node.isCertain))
+export const plainAwaitsIn = (graph: Graph): readonly PlainAwait[] =>
+  plainIn(graph)
+    .filter((node) => !isWrapping(node) && (graph.isComplete || node.isCertain))
     .flatMap((node) => plainAwaitsOf(node));
+
+/** Whether a plain promise is pending, awaited or not. */
+export const hasPlain = (graph: Graph): boolean => !plainIn(graph).every(isWrapping);
+
+/** The pending plain promises. */
+export function plainIn({ plain, pending }: Graph): readonly Node[] {
+  if (!plain?.size) return [];
+  for (const node of plain) if (node.kind !== "plain" || !pending.has(node)) plain.delete(node);
+  return [...plain];
+}
 
 const isWrapping = ({ wraps }: Node): boolean => (wraps?.users.size ?? 0) > 0;
 

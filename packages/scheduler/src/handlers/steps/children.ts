@@ -84,17 +84,17 @@ const optionsShape = /* @__PURE__ */ mapOf(
 );
 
 export function childrenOperation(
-  childWaits: ChildWaits,
+  currentWaits: () => ChildWaits,
   name: string,
   jobs: readonly EnqueuedJob[],
   options: ChildrenOptions = {},
 ): Operation {
   checkName("call of children", name, options);
-  const { execution } = childWaits;
-  const { telemetry } = execution.runtime;
   const { key, onFailure = "Fail" } = options;
   const stored = operationName("children", name, key);
   const label = `children ${quote(name)}`;
+  /** Set once the list is matched or stored, after which the handler may change its objects. */
+  let matched: Pick<List, "indexes"> | undefined;
   return {
     kind: "children",
     name,
@@ -102,11 +102,17 @@ export function childrenOperation(
     stored,
     mayWait: true,
     async open(journal, isHeld) {
+      const childWaits = currentWaits();
+      const { execution } = childWaits;
+      const { telemetry } = execution.runtime;
       await asPermanent(label, () => check(options, optionsShape, "invalid options"));
       const budget = budgetOf(stateOf(execution));
       const list = { execution, journal, label, stored, jobs, budget };
       const given = { ...list, trace: telemetry?.trace(), name, onFailure, childWaits, isHeld };
-      return open({ ...given, indexes: await indexesOf(given) });
+      const { indexes } = matched ?? { indexes: await indexesOf(given) };
+      const found = await open({ ...given, indexes });
+      if (journal.has(stored)) matched = { indexes };
+      return found;
     },
   };
 }

@@ -11,6 +11,7 @@ import { type Steps, signalOf, snoozeOf, type Unmet } from "../execution/executi
 import { rateLimitOf } from "../execution/rate-limit.ts";
 import { warn } from "../execution/warnings.ts";
 import { isRace, useOf } from "./awaits.ts";
+import { keepJob } from "./kept.ts";
 import { changed, isWait, MAX_ABANDONED_MS, unstartedOf } from "./loop.ts";
 import { detourOf } from "./replay.ts";
 import {
@@ -50,7 +51,7 @@ export async function close(
   const unfinished = workingOf(state).filter(isWanted).map(unfinishedError);
   const ignored = [...(await outcomes.rejections.close()), ...unfinished];
   state.phase = "closed";
-  releaseInstanceTests(execution);
+  const hadInstanceTests = releaseInstanceTests(execution);
   const unhandled = isCutOff() ? [outcomes.signal?.reason] : ignored;
   const own = isDone() ? unhandled : [];
   // `late` is the `PermanentError` of an operation that the handler did not wait for. After a rate
@@ -75,6 +76,7 @@ export async function close(
   } catch (storeError) {
     return { lateError: lateError ?? (ending && !isRateLimit ? undefined : storeError) };
   }
+  if (!state.hasReturned) keepJob(state, hadInstanceTests);
   if (unmet && !lateError) return { unmet, notes: { reportedUpTo: reportedUpTo(state, unmet) } };
   const steps = (ending ?? lateError) ? findStepAfterFailure(outcomes.received, error) : undefined;
   const doubt = doubtOf(lateError) ?? (steps && { kind: "stepAfterFailure" as const, ...steps });

@@ -6,7 +6,7 @@ import { quote } from "@mesh/input";
 import { budgetOf, roundOf } from "@mesh/jobs/internal";
 import { PermanentError } from "../../errors/errors.ts";
 import { lossesBehind } from "../../model/encoding/lost-values.ts";
-import { notesOf } from "../../model/job-state.ts";
+import { notesOf, type WorkState } from "../../model/job-state.ts";
 import {
   lossName,
   type Origin,
@@ -36,8 +36,8 @@ import type { Journal } from "./journal.ts";
 import type { Operation, Replayed } from "./operation.ts";
 import { copyError, decodeError, errorClasses, type Flaw, missingError } from "./replayed-error.ts";
 
-/** The most failures that a Job stores, because a handler can repeat a failed step forever. */
-const MAX_FAILURES = 1_000;
+/** The most failures of repeated calls that a Job stores, because a handler can repeat forever. */
+const MAX_REPEATS = 1_000;
 
 type Received = readonly ReceivedOutcome[];
 
@@ -45,33 +45,42 @@ export type Failures = ReturnType<typeof failuresOf>;
 
 /** `onCertainFlaw` fails the attempt, when the handler needs what a stored error lacks. */
 export function failuresOf(
-  execution: Execution,
+  handler: { readonly execution: Execution },
   journal: Journal,
   onCertainFlaw: (error: Error) => void,
 ) {
-  const listed = definitionOf(execution)?.errors;
+  const jobState = (): WorkState => stateOf(handler.execution);
+  const listed = definitionOf(handler.execution)?.errors;
   const classes = () => errorClasses({ RateLimitError, RetryAfterError }, listed);
-  const read = readFailures(stateOf(execution), journal.get);
-  const { stored, forgotten, lastOrder, overtakers, ...segments } = read;
+  const read = readFailures(jobState(), journal.get);
+  const { stored, forgotten, overtakers, ...segments } = read;
   const isHandled = (one: Failure): boolean => journal.isFollowed(orderOf(one), !one.isOuter);
-  const { forced } = notesOf(execution.record);
-  const saved = stored.flatMap(([one, isEarlier]) =>
-    (isEarlier && !isHandled(one)) || orderOf(one) === forced?.repeats ? [] : one,
-  );
+  const { forced } = notesOf(handler.execution.record);
+  const runsAgain = ([one, isEarlier]: (typeof stored)[number]): boolean =>
+    (isEarlier && !isHandled(one)) || orderOf(one) === forced?.repeats;
+  const saved: Failure[] = [];
   // The failures whose operations run again. They are forgotten before any operation starts,
   // because that operation's success would make them look handled.
-  const toForget = stored.flatMap(([one]) => (saved.includes(one) ? [] : orderOf(one)));
+  const toForget = stored.filter(runsAgain).map(([one]) => orderOf(one));
   const unsaved: Failure[] = [];
   const newOvertakers: Overtaker[] = [];
-  const unasked = new Map(saved.map((one) => [`${one.repeat} ${one.stored}`, one]));
+  const unasked = new Map<string, Failure>();
   const repeats = new Map<string, number>();
   let writing: Promise<void> = Promise.resolve();
   let suspect: { readonly order: number; readonly error: Error } | undefined;
+  /** Adds the failures of other executions. Returns the operations that a replay issues again. */
+  const adopt = (found: readonly Failure[], others: readonly Overtaker[]): StoredOperation[] => {
+    for (const one of found) {
+      saved.push(one);
+      unasked.set(`${one.repeat} ${one.stored}`, one);
+    }
+    return [...found.map(operationOf), ...others.map((one) => ({ ...one, order: Infinity }))];
+  };
 
   /** The entries of steps that run again within this round, and so get all of their tries. */
   const toReset: string[] = [];
   const resetTries = (step: string): void => {
-    if (journal.get(triesName(step))) toReset.push(triesName(step));
+    if (journal.has(triesName(step))) toReset.push(triesName(step));
   };
 
   const hasUnsaved = (): boolean =>
@@ -85,7 +94,7 @@ export function failuresOf(
       if (!hasUnsaved()) return;
       const lists = { failures: [...unsaved], forgotten: [...toForget] };
       const value = {
-        ...roundOf(stateOf(execution)),
+        ...roundOf(jobState()),
         ...lists,
         overtakers: newOvertakers.splice(0),
       };
@@ -109,7 +118,7 @@ export function failuresOf(
       onCertainFlaw(error);
       throw error;
     };
-    const decoding = { classes: classes(), onFlaw, holder: execution };
+    const decoding = { classes: classes(), onFlaw, holder: handler.execution };
     const { isMissing, flaw = "", error } = failure;
     return isMissing ? missingError(flaw, decoding) : decodeError(error, decoding);
   };
@@ -119,41 +128,58 @@ export function failuresOf(
     if (one.overtook && !overtakers.some(isSame)) newOvertakers.push(one);
   };
   return {
-    lastOrder,
+    lastOrder: (): number => segments.lastOrder,
     addOvertaker,
-    overtakers: overtakers.map((one): StoredOperation => ({ ...one, order: Infinity })),
+    operations: adopt(
+      stored.flatMap((one) => (runsAgain(one) ? [] : one[0])),
+      overtakers,
+    ),
+    /**
+     * Adds what other executions of this round have stored since, and returns its operations.
+     * Undefined if they have forgotten a failure, which a kept handler may have received.
+     */
+    readNew(): readonly StoredOperation[] | undefined {
+      const added = readFailures(jobState(), journal.get, segments.count);
+      if (added.forgotten.size > 0) return undefined;
+      segments.count = added.count;
+      segments.lastOrder = Math.max(segments.lastOrder, added.lastOrder);
+      overtakers.push(...added.overtakers);
+      return adopt(
+        added.stored.map(([one]) => one),
+        added.overtakers,
+      );
+    },
     /** A step whose stored error was replayed, unless `thrown` makes a step run again. */
     keptName(received: Received, thrown: Thrown): string | undefined {
       if (failuresToRepeat(received, thrown).size > 0) return undefined;
-      return saved.find((one) => wasReceived(received, one))?.name;
+      return saved.find(isAmong(received))?.name;
     },
-    /** The failed operations that a replay issues again. */
-    operations: saved.map((one): StoredOperation => {
-      const { stored: call, isOuter, origin = { after: orderOf(one) - 1 } } = one;
-      return { ...origin, call, order: orderOf(one), ...(!isOuter && { isNested: true }) };
-    }),
     /** Set once the handler has asked a stored error for something that it may lack. */
     suspect: () => suspect,
     /** Whether a failure or timeout stays, although a person has retried the Job. */
     isFinal: (order: number): boolean => journal.isFollowed(order) && !forgotten.has(order),
-    /** The stored error of this operation, if it has one. Ask only once for each operation. */
-    replay({ stored: name }: Operation): Replayed | undefined {
+    /** How many operations with this name came before. Ask only once for each operation. */
+    nextRepeat({ stored: name }: Operation): number {
       const repeat = (repeats.get(name) ?? -1) + 1;
       repeats.set(name, repeat);
+      return repeat;
+    },
+    /** The stored error of this operation, if it has one. */
+    replay({ stored: name }: Operation, repeat: number): Replayed | undefined {
+      if (unasked.size === 0) return undefined;
       const failure = unasked.get(`${repeat} ${name}`);
       if (failure === undefined) return undefined;
       unasked.delete(`${repeat} ${name}`);
       return { position: failure.position, read: () => Promise.reject(restore(failure)) };
     },
-    /** How many operations with this name came before the latest one. */
-    repeatOf: ({ stored: name }: Operation): number => repeats.get(name) ?? 0,
     /**
      * Applies the rule to the operations inside a step that has failed and is retried.
      */
     forgetNested(received: Received, thrown: Thrown): void {
       const repeated = failuresToRepeat(received, thrown);
+      const wasReceived = isAmong(received);
       for (const list of [saved, unsaved]) {
-        for (const one of list.filter((each) => !each.isOuter && wasReceived(received, each))) {
+        for (const one of list.filter((each) => !each.isOuter && wasReceived(each))) {
           if (isHandled(one) && !repeated.has(orderOf(one))) continue;
           list.splice(list.indexOf(one), 1);
           if (list === saved) toForget.push(orderOf(one));
@@ -177,8 +203,10 @@ export function failuresOf(
     },
     hasUnsaved,
     async save(): Promise<void> {
-      if (saved.length + unsaved.length <= MAX_FAILURES) return save();
-      const limit = `a Job can go on after ${MAX_FAILURES} failed steps`;
+      const isRepeat = ({ repeat }: Failure): boolean => repeat > 0;
+      if (!unsaved.some(isRepeat) || [...saved, ...unsaved].filter(isRepeat).length <= MAX_REPEATS)
+        return save();
+      const limit = `a Job can repeat failed steps ${MAX_REPEATS} times`;
       throw fatal(new PermanentError(`${limit}: repeat the work inside one step, or use retries`));
     },
     /**
@@ -195,12 +223,20 @@ export function failuresOf(
       const repeated = [...failuresToRepeat(received, thrown)];
       toForget.push(...unhandled, ...repeated.filter((order) => journal.isFollowed(order, true)));
       await save();
-      const budget = JSON.stringify({ value: budgetOf(stateOf(execution)) });
-      for (const order of lossesBehind(thrown.error, execution.record.id))
+      const budget = JSON.stringify({ value: budgetOf(jobState()) });
+      for (const order of lossesBehind(thrown.error, handler.execution.record.id))
         await journal.save(lossName(order), budget);
     },
   };
 }
 
-const wasReceived = (received: Received, failure: Failure): boolean =>
-  received.some(({ order }) => order === orderOf(failure));
+function isAmong(received: Received): (failure: Failure) => boolean {
+  const orders = new Set(received.map(({ order }) => order));
+  return (failure) => orders.has(orderOf(failure));
+}
+
+function operationOf(failure: Failure): StoredOperation {
+  const order = orderOf(failure);
+  const { stored: call, isOuter, origin = { after: order - 1 } } = failure;
+  return { ...origin, call, order, ...(!isOuter && { isNested: true }) };
+}

@@ -1,16 +1,16 @@
-// Makes the promise that a handler gets from a call of `step`, `children` or `receive`.
+// Makes the promise for a call of `step`, `children`, `receive` or `patched`.
 
 import { quote } from "@mesh/input";
 import { PermanentError } from "../../errors/errors.ts";
 import { isInHandler } from "../../model/handler-frame.ts";
-import { inRegion, unseen } from "../../model/neutral-context.ts";
-import { realTimers } from "../../model/real-timers.ts";
+import { unseen } from "../../model/neutral-context.ts";
 import { isInMiddleware, rejectAtDrop } from "../execution/drop.ts";
 import { warn } from "../execution/warnings.ts";
 import { isInLoser, isRace, useOf } from "./awaits.ts";
+import { MAX_CALLS, tooManyCalls } from "./journal.ts";
 import { changed, fail, noteReaction, suspend } from "./loop.ts";
 import type { Operation } from "./operation.ts";
-import { perform } from "./perform.ts";
+import { launch } from "./perform.ts";
 import type { Node, Region } from "./promise-graph.ts";
 import { handled, ignoreIfUnhandled } from "./rejections.ts";
 import { originOf } from "./replay.ts";
@@ -23,8 +23,6 @@ import {
 } from "./state.ts";
 
 const AFTER_RETURN = "was called after the handler had returned: await it";
-/** Ends a loop that catches each error and calls again. */
-const MAX_CALLS = 20_000;
 
 /** Starts the operation that `create` returns, unless the execution has ended or is halted. */
 export function issue(state: StepsState, name: string, create: () => Operation): Promise<never> {
@@ -56,13 +54,18 @@ function begin(
 ): Promise<unknown> {
   const { outcomes, watcher } = state;
   const { pending, issued } = outcomes;
-  const step = `the step ${quote(operation.stored)}`;
+  const step = (): string => `the step ${quote(operation.stored)}`;
   const isNested = callers.length > 0;
   // A wait would end the function and its timer, and a step could outlast the timeout.
   if (isNested && callers.every(({ hasTimeout }) => hasTimeout)) {
     const fix = "move it out of that step, or give the timeout to the inner call";
-    throw new PermanentError(`${step} is inside a step with timeoutSeconds: ${fix}`);
+    throw new PermanentError(`${step()} is inside a step with timeoutSeconds: ${fix}`);
   }
+  if (isNested && operation.kind === "patch")
+    throw new PermanentError(`patched ${quote(operation.name)} is inside a step: move it out`);
+  // The journal would refuse this call too, but only once the handler has made its whole list.
+  if (pending.size >= MAX_CALLS) throw tooManyCalls();
+  for (const caller of callers) caller.hasCalls = true;
   const earlier = issued.get(operation.stored);
   if (earlier) {
     // The retry of a step issues the operations of its earlier try again.
@@ -71,11 +74,13 @@ function begin(
       return earlier.promise;
     }
     // A loop may repeat a wait that has lost a race. It then continues the same wait.
-    const isLoser = pending.has(earlier.item.operation) && useOf(earlier.item.node) === "dropped";
-    if (operation.key !== undefined || (operation.mayWait && isLoser)) return earlier.promise;
-    throw new PermanentError(`${step} is used twice: give each step its own name, or a key`);
+    const isPending = earlier.item.isParked || pending.has(earlier.item.operation);
+    const isLoser = operation.mayWait && isPending && useOf(earlier.item.node) === "dropped";
+    if (operation.key !== undefined || operation.kind === "patch" || isLoser)
+      return earlier.promise;
+    throw new PermanentError(`${step()} is used twice: give each step its own name, or a key`);
   }
-  if (state.execution.completing) throw new Error(`${step} follows complete: move it before`);
+  if (state.execution.completing) throw new Error(`${step()} follows complete: move it before`);
   const { promise, resolve, reject } = unseen(() => Promise.withResolvers());
   void handled(promise);
   const isOfMiddleware = isInMiddleware();
@@ -88,17 +93,17 @@ function begin(
     node,
     origin,
     index,
-    issuedAt: realTimers.now(),
+    issuedAt: 0,
+    resolve,
+    reject,
     callers,
     isOfMiddleware,
     state: "opening",
   };
   outcomes.indexes.set(operation.stored, index);
   noteReaction(state);
-  pending.set(operation, item);
   issued.set(operation.stored, { item, promise });
-  // Clear only the promise-tracking region, so that a step keeps the caller's `AsyncLocalStorage`.
-  void inRegion(undefined, () => perform(state, item, [resolve, reject]));
+  launch(state, item);
   return promise;
 }
 
@@ -111,8 +116,10 @@ export function skipCall(state: StepsState, name?: string): Promise<never> {
   const { promise, reject } = unseen(() => Promise.withResolvers<never>());
   const node = watcher.add(undefined, promise);
   const reason = execution.dropReason ?? haltOf(state);
+  execution.mustReplay = true;
   if (reason && isInMiddleware()) reject(reason);
-  else if (!reason && !mayHaveLost(state, node) && ++outcomes.count < MAX_CALLS) {
+  // The count ends a loop that catches each error and calls again.
+  else if (!reason && !mayHaveLost(state, node) && ++loop.rejectedCalls < MAX_CALLS) {
     const step = `the step ${quote(name)}`;
     const error = state.hasReturned
       ? new PermanentError(`${step} ${AFTER_RETURN}`)

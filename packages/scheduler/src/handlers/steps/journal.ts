@@ -1,5 +1,5 @@
-// The journal holds the stored outcomes of a Job's operations, as entries of the kind `step` that
-// one statement reads, with the outcomes of its `children` calls and what the Job was waiting for.
+// The journal holds the stored outcomes of a Job's operations, as entries of the kind `step`. One
+// round trip reads the new ones, the outcomes of `children`, and what the Job was waiting for.
 
 import { type Instant, quote } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
@@ -8,11 +8,8 @@ import { PermanentError } from "../../errors/errors.ts";
 import { isSameJob, isStartedAnew } from "../../jobs/transitions.ts";
 import { readJob } from "../../model/job-state.ts";
 import {
-  BOOKKEEPING,
   type Entry,
-  isTimeout,
   type Origin,
-  QUOTED,
   quotedName,
   type StoredOperation,
 } from "../../model/journal-entries.ts";
@@ -21,13 +18,15 @@ import type { JobRecord } from "../../model/records.ts";
 import { storedName } from "../../model/stored-names.ts";
 import { rethrowUnstorable } from "../../stores/encoding-errors.ts";
 import type { JobDataEntry } from "../../stores/job-data.ts";
-import type { AwaitedFacts } from "../../stores/waits.ts";
+import { type AwaitedFacts, type JournalRow, MAX_ROW_OUTCOME_BYTES } from "../../stores/waits.ts";
 import { entryWriterOf } from "../execution/entry-writes.ts";
 import { fatal, leaseLost } from "../execution/errors.ts";
 import { type Execution, isFirstClaim, stateOf } from "../execution/execution.ts";
 import { duringOutage } from "../execution/outage.ts";
+import { takeJournal } from "./job-cache.ts";
+import { addRow, emptyJournal, entryIn, type StoredJournal } from "./stored-journal.ts";
 
-const MAX_STEPS = 1_000;
+export const MAX_CALLS = 20_000;
 /** Bounds the results of all steps of a Job, because each replay loads them. */
 const MAX_TOTAL_BYTES = 64 * 2 ** 20;
 const TOO_LARGE =
@@ -44,11 +43,10 @@ export interface Snapshot extends AwaitedFacts {
 }
 
 export interface Journal {
-  /**
-   * The entry from an earlier execution, or one without a position that `save` has stored since.
-   */
+  /** A new copy of the entry with this name. */
   get(name: string): Entry | undefined;
-  /** Counts an operation towards the Job's limit of steps, and throws if that is exceeded. */
+  has(name: string): boolean;
+  /** Counts an operation towards the Job's limit of calls, and throws if that is exceeded. */
   admit(name: string): void;
   /** Counts a step's encoded `Outcome`. Returns it, or an error if the total would be too large. */
   admitResult(json: string): string;
@@ -62,15 +60,19 @@ export interface Journal {
    * waiting for a message or children, or if this execution has stored something since.
    */
   takeSnapshot(): Snapshot | undefined;
-  /** The highest sequence number among the outcomes that earlier executions have stored. */
-  readonly lastOrder: number;
-  /** The operations that earlier executions have stored. */
-  readonly operations: readonly StoredOperation[];
   /**
    * Whether an operation has succeeded that the handler issued after this outcome. One from inside
    * a step counts only with `isNested`.
    */
   isFollowed(order: number, isNested?: boolean): boolean;
+  stored(): StoredJournal;
+  /**
+   * Reads the rows that this process lacks, once at the start of each execution. `added` are their
+   * operations. With `isWhole`, nothing that was known before holds.
+   */
+  refresh(
+    execution: Execution,
+  ): Promise<{ readonly added: readonly StoredOperation[]; readonly isWhole: boolean }>;
 }
 
 /** The journal as one operation uses it: its entries get its origin. */
@@ -81,97 +83,85 @@ export interface OperationJournal extends Journal {
   readonly repeat: number;
 }
 
-export async function loadJournal(execution: Execution): Promise<Journal> {
-  const { store } = execution.runtime;
-  const { steps, outcomes, ...read } = await readStored(execution);
-  let { snapshot } = read;
-  const entries = new Map<string, Entry>();
-  const operations = new Set<string>();
-  const earlier: StoredOperation[] = [];
-  const followed = { outer: 0, nested: 0 };
-  const noteSuccess = (name: string, entry: Partial<Entry>, { after, isNested }: Origin): void => {
-    if (BOOKKEEPING.test(name) || isTimeout(name, entry)) return;
-    followed.nested = Math.max(followed.nested, after);
-    if (!isNested) followed.outer = Math.max(followed.outer, after);
+/** The journal of a handler, which is empty until its first `refresh`. */
+export function journalOf(first: Execution): Journal {
+  let execution = first;
+  let stored = emptyJournal();
+  let snapshot: Snapshot | undefined;
+  let resultBytes = 0;
+  /** The calls that count towards the limit, and have no entry. */
+  const unstored = new Set<string>();
+  const write = async (row: Row, parsed: Partial<Entry>, writer?: WriteEntry): Promise<void> => {
+    const [own, at] = [stored, execution.runtime.store.now()];
+    snapshot = undefined;
+    own.unconfirmed += 1;
+    await saveEntry(execution, { ...row, at }, writer);
+    const isLarge = row.kind === "outcome" && row.value.length > MAX_ROW_OUTCOME_BYTES;
+    addRow(own, isLarge ? { ...row, kind: "outcome", value: null, at } : { ...row, at }, parsed);
+    own.unconfirmed -= 1;
+    unstored.delete(row.name);
   };
-  let lastOrder = 0;
-  let bytes = 0;
-  for (const { name, value, at } of steps) {
-    const entry: Partial<Entry> = JSON.parse(value);
-    const isOutcome = !BOOKKEEPING.test(name) && !name.endsWith(" (children)");
-    // An entry from an earlier release has no position. An outcome gets the next number, and other
-    // entries, such as children, sort right after the previous outcome.
-    const position = entry.position ?? { order: lastOrder + (isOutcome ? 1 : 0.5) };
-    if (isOutcome) lastOrder = Math.max(lastOrder, position.order);
-    if (isOutcome && !name.endsWith(" (message)")) bytes += Buffer.byteLength(value);
-    if (!BOOKKEEPING.test(name)) operations.add(name);
-    entries.set(name, { ...entry, at, position });
-    const origin = entry.origin ?? { after: Math.ceil(position.order) - 1 };
-    const order = isOutcome ? position.order : Infinity;
-    if (entry.origin || !BOOKKEEPING.test(name)) earlier.push({ call: name, order, ...origin });
-    noteSuccess(name, entry, origin);
-    execution.hasQuoted ||= QUOTED.test(name);
-  }
   return {
-    operations: earlier,
-    isFollowed: (order, isNested) => order <= followed[isNested ? "nested" : "outer"],
-    lastOrder,
-    get: (name) => entries.get(name),
+    stored: () => stored,
+    get: (name) => entryIn(stored, name),
+    has: (name) => stored.entries.has(name),
+    isFollowed: (order, isNested) =>
+      order <= stored.lastAfter[isNested ? "success" : "outerSuccess"],
+    async refresh(next) {
+      execution = next;
+      if (isFirstClaim(execution)) return { added: [], isWhole: true };
+      const { runtime, record } = execution;
+      const known = takeJournal(execution);
+      const waits = stateOf(execution).job.snooze?.waits ?? [];
+      const at = runtime.store.now();
+      const read = () => runtime.store.waits.resume(record, waits, known?.anchor);
+      const { journal: rows, isWhole, awaited } = await duringOutage(execution, read);
+      stored = known && !isWhole ? known : emptyJournal();
+      const added = rows.flatMap((row) => addRow(stored, row) ?? []);
+      for (const { call } of added) if (stored.entries.has(call)) unstored.delete(call);
+      snapshot = waits.length > 0 ? { ...awaited, at } : undefined;
+      resultBytes = stored.resultBytes;
+      execution.hasQuoted ||= stored.hasQuoted;
+      return { added, isWhole };
+    },
     admit(name) {
-      if (operations.has(name) || operations.size < MAX_STEPS) return void operations.add(name);
-      const limit = `a Job can have ${MAX_STEPS} steps, including calls of children and receive`;
-      throw new PermanentError(`${limit}: do more in each, or split the Job`);
+      if (stored.entries.has(name) || unstored.has(name)) return;
+      if (stored.callCount + unstored.size >= MAX_CALLS) throw tooManyCalls();
+      unstored.add(name);
     },
     admitResult(json) {
-      const total = bytes + Buffer.byteLength(json);
+      const total = resultBytes + Buffer.byteLength(json);
       if (total > MAX_TOTAL_BYTES) return JSON.stringify({ error: TOO_LARGE });
-      bytes = total;
+      resultBytes = total;
       return json;
     },
     async outcome(call) {
-      const json = outcomes.get(call);
+      const json = stored.outcomes.get(call);
       if (json !== null) return json;
-      return duringOutage(execution, () => store.waits.outcome(execution.record, call));
+      const read = () => execution.runtime.store.waits.outcome(execution.record, call);
+      return duringOutage(execution, read);
     },
-    saveOutcome(call, value, write = undefined) {
-      snapshot = undefined;
-      outcomes.set(call, null);
-      return saveEntry(execution, { kind: "outcome", name: call, value }, write);
-    },
+    saveOutcome: (call, value, writer = undefined) =>
+      write({ kind: "outcome", name: call, value }, JSON.parse(value), writer),
     takeSnapshot() {
       const taken = snapshot;
       snapshot = undefined;
       return taken;
     },
-    async save(name, json, fields = {}, write = undefined) {
-      snapshot = undefined;
+    async save(name, json, fields = {}, writer = undefined) {
       const entry = { ...JSON.parse(json), ...fields };
-      await saveEntry(execution, { kind: "step", name, value: JSON.stringify(entry) }, write);
-      if (fields.origin) noteSuccess(name, entry, fields.origin);
+      await write({ kind: "step", name, value: JSON.stringify(entry) }, entry, writer);
       if (fields.position) execution.hasProgressed = true;
-      // Cache only entries without a position, which later operations look up. An outcome is not
-      // read again.
-      if (!fields.position)
-        entries.set(name, { ...entry, at: store.now(), position: { order: 0 } });
     },
   };
 }
 
-/** `outcomes` has null for an outcome that must be read from the store when it is needed. */
-async function readStored(execution: Execution) {
-  const steps: JobDataEntry[] = [];
-  const outcomes = new Map<string, string | null>();
-  if (isFirstClaim(execution)) return { steps, outcomes, snapshot: undefined };
-  const { store } = execution.runtime;
-  const waits = stateOf(execution).job.snooze?.waits ?? [];
-  const at = store.now();
-  const read = () => store.waits.resume(execution.record, waits);
-  const { journal, awaited } = await duringOutage(execution, read);
-  for (const row of journal) {
-    if (row.kind === "step") steps.push(row);
-    else outcomes.set(row.name, row.value);
-  }
-  return { steps, outcomes, snapshot: waits.length > 0 ? { ...awaited, at } : undefined };
+type Row = Pick<JobDataEntry, "name" | "value"> & Pick<JournalRow, "kind">;
+
+/** The error is `fatal`, so that none of the calls of a list that passes the limit starts. */
+export function tooManyCalls(): Error {
+  const limit = `a Job can have ${MAX_CALLS} calls of step, children, receive and patched`;
+  return fatal(new PermanentError(`${limit}: do more in each step, or split the Job`));
 }
 
 export function operationJournalOf(

@@ -4,9 +4,11 @@
 
 import type { Instant } from "@mesh/input";
 import { isCurrentRound } from "@mesh/jobs/internal";
+import { notesOf } from "../../model/job-state.ts";
 import type { Position } from "../../model/journal-entries.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
 import { afterMicrotasks, nextIteration, realTimers } from "../../model/real-timers.ts";
+import type { JobRecord } from "../../model/records.ts";
 import { NO_TIMEOUT } from "../../model/waits.ts";
 import { SNOOZE } from "../execution/errors.ts";
 import { stateOf, type Unmet } from "../execution/execution.ts";
@@ -20,11 +22,10 @@ import {
   racesOf,
   useOf,
 } from "./awaits.ts";
-import type { Journal } from "./journal.ts";
 import { type Condition, DROPPED, type Met } from "./operation.ts";
 import type { Node } from "./promise-graph.ts";
 import { ignoreIfUnhandled } from "./rejections.ts";
-import { hasLostRace, isOvertaken } from "./replay.ts";
+import { isOvertaken } from "./replay.ts";
 import {
   haltOf,
   isAwaited,
@@ -34,6 +35,7 @@ import {
   type StepsState,
   workingOf,
 } from "./state.ts";
+import { hasOrderBetween } from "./unissued.ts";
 
 /**
  * How long a pending promise outside any step may delay suspending the Job, and so keep its slot:
@@ -54,10 +56,13 @@ const POLL_MS = 500;
  */
 export const NOT_WATCHED = "the handler runs again before its first wait";
 
-export const newLoop = (isFirstExecution: boolean): Loop => ({
+export const newLoop = (record: JobRecord): Loop => ({
   lastHanded: 0,
+  lastReplayed: 0,
+  reportedUpTo: notesOf(record).reportedUpTo ?? -1,
+  rejectedCalls: 0,
   startedAt: realTimers.now(),
-  hasCaughtUp: isFirstExecution,
+  hasCaughtUp: record.history === undefined,
   unmet: new Map(),
   overdue: new Set(),
   lagMs: 0,
@@ -91,7 +96,7 @@ async function pump(state: StepsState): Promise<void> {
     const { changes } = loop;
     const mustPoll = await advance(state);
     if (loop.changes !== changes) continue;
-    if (pendingOf(state, "opening").length === 0) startDeferred(state);
+    if (state.outcomes.counts.opening === 0) startDeferred(state);
     if (!mustPoll || state.phase === "closed") break;
     // Poll, because nothing signals the end of a promise outside any step.
     const delayMs = Math.min(1 + quietMs(state) / 8, POLL_MS / 2);
@@ -113,17 +118,21 @@ async function pump(state: StepsState): Promise<void> {
  */
 async function advance(state: StepsState): Promise<boolean> {
   const { loop, outcomes } = state;
-  if (pendingOf(state, "opening").length > 0) return false;
-  const ending = nextOutcomes(state);
+  const { counts, ending } = outcomes;
+  if (counts.opening > 0) return false;
   const isFree = (item: PendingOperation): boolean => {
     const found = isOvertaken(state, item);
     if (found instanceof Error) fail(state, found);
     return found === false;
   };
   // A new outcome may pass one that is held back, because it may lead to the overtaking operation.
-  const next = ending.find((item, i) => (i === 0 || !item.isReplayed) && isFree(item));
-  if (next?.handOver && !isEarly(state, next)) handOver(state, next);
-  if (ending.length > 0) return next === undefined || next.handOver !== undefined;
+  const mayBeNext = ({ item }: (typeof ending)[number], i: number): boolean =>
+    (i === ending.length - 1 || !item.isReplayed) && isFree(item);
+  if (ending.length > 0) {
+    const next = ending.findLast(mayBeNext)?.item;
+    if (next?.handOver && !isEarly(state, next)) handOver(state, next);
+    return next === undefined || next.handOver !== undefined;
+  }
   if (state.phase === "closed") return false;
   if (state.phase === "closing" || haltOf(state)) return windDown(state);
   const waiting = pendingOf(state, "waiting");
@@ -164,7 +173,7 @@ async function windDown(state: StepsState): Promise<boolean> {
   const isBlocked = loop.suspendedFor || loop.hasHeldCall || unstartedOf(state).some(isAwaitedCall);
   if (workingOf(state).every((item) => isStuck(state, item))) {
     if (!halt) await persistWaits(state);
-    else if (isBlocked) state.dropHandler(halt);
+    else if (isBlocked) state.dropHandler(execution, halt);
     state.onIdle?.();
   }
   const isRunning = state.phase === "running" && execution.dropReason === undefined;
@@ -188,15 +197,6 @@ function isStuck(state: StepsState, { node, region }: PendingOperation): boolean
   return [...region.blockers.values()].some((since) => realTimers.now() - since > PLAIN_MS.awaited);
 }
 
-function nextOutcomes(state: StepsState): readonly PendingOperation[] {
-  const orderOf = ({ operation, node, isReplayed, position }: PendingOperation): number => {
-    const hasLost = (race: Node) => hasLostRace(state.outcomes.journal as Journal, race, operation);
-    const isLast = isReplayed && operation.kind === "children" && racesOf(node).some(hasLost);
-    return isLast ? Number.MAX_SAFE_INTEGER : (position as Position).order;
-  };
-  return pendingOf(state, "ending").toSorted((a, b) => orderOf(a) - orderOf(b));
-}
-
 /**
  * Whether to hold back a replayed outcome, because a promise outside any step is pending that had
  * settled before this outcome originally. That keeps the original order.
@@ -205,9 +205,7 @@ function isEarly(state: StepsState, { isReplayed, position }: PendingOperation):
   const { loop, outcomes, watcher } = state;
   const { order, timing } = position as Position;
   if (!isReplayed || !timing || loop.halt || state.phase !== "running") return false;
-  const lacksEarlier = [...outcomes.unissued].some(
-    (one) => one.order < order && one.order > loop.lastHanded,
-  );
+  const lacksEarlier = hasOrderBetween(outcomes.unissued, loop.lastHanded, order);
   // A retry may take another path, and must be able to beat a timer that failed the attempt.
   const isCurrent = isCurrentRound(stateOf(state.execution), timing);
   if (isCurrent && lacksEarlier && mayLackBranch(state)) {
@@ -223,8 +221,10 @@ function isEarly(state: StepsState, { isReplayed, position }: PendingOperation):
 function handOver(state: StepsState, item: PendingOperation): void {
   const { loop } = state;
   startDeferred(state);
-  loop.lastHanded = Math.max(loop.lastHanded, Math.floor((item.position as Position).order));
+  const { order } = item.position as Position;
+  loop.lastHanded = Math.max(loop.lastHanded, Math.floor(order));
   loop.last = item;
+  if (item.isReplayed || item.condition) loop.lastReplayed = item.isReplayed ? order : undefined;
   noteReaction(state);
   if (item.isReplayed) loop.hasCaughtUp = false;
   item.handOver?.();
@@ -313,7 +313,7 @@ async function startEarliest(state: StepsState): Promise<void> {
     const isOverdue = at < (condition as Condition).since;
     return racesOf(node, isOverdue).some((race) => (isOverdue ? entered : won).has(race));
   };
-  const [first] = met
+  const [first, ...rest] = met
     .filter(({ at, item }) => Math.min(at, poll.now) <= horizon && useOf(item.node) !== "dropped")
     .filter(({ item, at }) => started.length === 0 || !hasRival(item, at))
     .sort((a, b) => a.at - b.at || a.rank - b.rank);
@@ -322,7 +322,13 @@ async function startEarliest(state: StepsState): Promise<void> {
   loop.lastPoll = { changes, count: waiting.length, at: realTimers.now() };
   // A replay that is not watched cannot tell whose function has lost, so it is suspended first.
   const mayBeLoser = mayLackBranch(state) && state.outcomes.storedOrder > 0;
-  if (first && !mayBeLoser) startMet(state, first.item, first, poll.now);
+  if (first === undefined || mayBeLoser) return;
+  // Steps that are due at the same instant and race against nothing start together, because a list
+  // of thousands would otherwise be checked once for each.
+  const isIndependent = ({ item, at }: typeof first): boolean =>
+    at === first.at && item.operation.kind === "step" && racesOf(item.node, true).length === 0;
+  const others = isIndependent(first) ? rest.filter(isIndependent) : [];
+  for (const one of [first, ...others]) startMet(state, one.item, one, poll.now);
 }
 
 function startMet(state: StepsState, item: PendingOperation, met: Met, now: Instant): void {

@@ -1,15 +1,15 @@
-// An *operation* is a handler's use of `step`, `children` or `receive`. It has a name, may wait for
-// a condition, and ends with an outcome that is stored. `perform.ts` runs operations.
+// An *operation* is a handler's use of `step`, `children`, `receive` or `patched`. It has a name,
+// may wait for a condition, and ends with an outcome that is stored. `perform.ts` runs operations.
 
 import { type Diagnostic, describeProblems, type Instant, mapOf } from "@mesh/input";
 import { PermanentError } from "../../errors/errors.ts";
-import type { Position } from "../../model/journal-entries.ts";
+import type { CallKind, Position } from "../../model/journal-entries.ts";
 import { callKey, keyName } from "../../validation/input.ts";
 import type { Unmet } from "../execution/execution.ts";
 import type { OperationJournal, Snapshot } from "./journal.ts";
 
 export interface Operation {
-  readonly kind: "step" | "children" | "message";
+  readonly kind: CallKind;
   readonly name: string;
   readonly key: string | undefined;
   /** The name under which the operation's outcome is stored. */
@@ -20,7 +20,8 @@ export interface Operation {
   readonly isImmediate?: boolean;
   /**
    * Looks the operation up in the journal. Returns its stored outcome, the work to run now, or the
-   * condition to wait for. With `isHeld`, it has no effect until that condition is checked.
+   * condition to wait for. With `isHeld`, it has no effect until that condition is checked. A kept
+   * handler opens a waiting operation again in each execution.
    */
   open(journal: OperationJournal, isHeld: boolean): Promise<Replayed | Ready | Condition>;
 }

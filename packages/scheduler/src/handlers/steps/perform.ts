@@ -1,17 +1,19 @@
-// Runs one operation (a step, `children` or `receive`) until its outcome is ready for the handler.
+// Runs one operation until its outcome is ready for the handler.
 
+import { AsyncLocalStorage } from "node:async_hooks";
 import { roundOf } from "@mesh/jobs/internal";
 import { isPermanentError } from "../../errors/errors.ts";
 import { asMeshStep } from "../../model/handler-frame.ts";
 import type { Position, StoredOperation } from "../../model/journal-entries.ts";
-import { nextIteration } from "../../model/real-timers.ts";
+import { inRegion } from "../../model/neutral-context.ts";
+import { nextIteration, realTimers } from "../../model/real-timers.ts";
 import { isFatal, isLeaseLost, SNOOZE } from "../execution/errors.ts";
-import { signalOf, stateOf } from "../execution/execution.ts";
+import { inSpanOf, signalOf, stateOf } from "../execution/execution.ts";
 import { currentTime } from "../execution/outage.ts";
 import { rateLimitOf } from "../execution/rate-limit.ts";
 import { isInLoser, isRace, operationsIn, plainAwaitsIn, racesOf, useOf } from "./awaits.ts";
 import { type Failures, failuresOf } from "./failures.ts";
-import { type Journal, loadJournal, operationJournalOf } from "./journal.ts";
+import { type Journal, journalOf, operationJournalOf } from "./journal.ts";
 import { afterNextPoll, changed, fail, suspend } from "./loop.ts";
 import {
   type Condition,
@@ -20,34 +22,44 @@ import {
   RANK,
   type Ready,
 } from "./operation.ts";
-import { newRegion, type Region, stepRegions } from "./promise-graph.ts";
+import { type Node, newRegion, type Region, stepRegions } from "./promise-graph.ts";
 import { ignoreIfUnhandled } from "./rejections.ts";
-import { detourOf, isOvertaken } from "./replay.ts";
+import { detourOf, hasLostRace, isOvertaken } from "./replay.ts";
 import {
+  addPending,
   hasFailed,
   isStopping,
   mayNeedHooks,
   type PendingOperation,
   pendingOf,
+  removePending,
   type StepsState,
+  setState,
   timingOf,
   workingOf,
 } from "./state.ts";
+import { storedOperationsOf } from "./stored-journal.ts";
+import { addUnissued, removeUnissued } from "./unissued.ts";
 
-type Settle = readonly [resolve: (value: unknown) => void, reject: (error: unknown) => void];
+/** Opens a new operation, or one that has waited in a kept handler. */
+export function launch(state: StepsState, item: PendingOperation): void {
+  Object.assign(item, { issuedAt: realTimers.now(), condition: undefined, start: undefined });
+  addPending(state, item);
+  // Clear only the promise-tracking region, so that a step keeps the caller's `AsyncLocalStorage`.
+  const start = (): void =>
+    inSpanOf(state.execution, () => void inRegion(undefined, () => perform(state, item)));
+  if (item.inContext) item.inContext(start);
+  else start();
+}
 
-export async function perform(
-  state: StepsState,
-  item: PendingOperation,
-  [resolve, reject]: Settle,
-): Promise<void> {
+async function perform(state: StepsState, item: PendingOperation): Promise<void> {
   const { outcomes } = state;
-  const { operation } = item;
+  const { operation, resolve, reject } = item;
   /** Notes that the outcome is handed over, and returns whether the handler still takes it. */
   const receive = (failure?: { readonly error: unknown }): boolean => {
-    outcomes.pending.delete(operation);
+    removePending(state, item);
     const [{ kind, name }, { order }] = [operation, item.position as Position];
-    outcomes.received.push({ ...item.origin, kind, name, order, failure });
+    if (kind !== "patch") outcomes.received.push({ ...item.origin, kind, name, order, failure });
     return state.execution.dropReason === undefined;
   };
   try {
@@ -93,7 +105,7 @@ function noteIfUnawaited(state: StepsState, { node }: PendingOperation, error: u
 
 /** Leaves the operation without an outcome in this execution. */
 function hold(state: StepsState, item: PendingOperation): Promise<never> {
-  item.state = "held";
+  setState(state, item, "held");
   changed(state);
   return new Promise(() => {});
 }
@@ -103,33 +115,38 @@ async function resultOf(state: StepsState, item: PendingOperation): Promise<unkn
   const { operation } = item;
   outcomes.loading ??= load(state);
   const journal = await outcomes.loading;
-  journal.admit(operation.stored);
+  const isStored = journal.has(operation.stored);
+  if (operation.kind !== "patch") journal.admit(operation.stored);
+  // This yields also with nothing to save, so that all calls of a list are admitted first.
   await saveFailures(state);
   // A new `children` call reads the abort signal in `open` already, so watch the signal from here.
-  if (operation.kind === "children" && !journal.get(operation.stored))
+  if (operation.kind === "children" && !isStored) {
+    if (hasFailed(state)) return hold(state, item);
     outcomes.signal ??= watchAbort(state);
+  }
   const failures = outcomes.failures as Failures;
-  const replayed = failures.replay(operation);
+  item.repeat ??= failures.nextRepeat(operation);
+  const replayed = failures.replay(operation, item.repeat);
   // An operation that was repeated after a failure has several stored outcomes: match only this
   // one.
-  const isIssued = ({ call: name, order }: StoredOperation): boolean =>
-    name === operation.stored && (!replayed || [replayed.position.order, Infinity].includes(order));
-  for (const one of [...outcomes.unissued].filter(isIssued)) outcomes.unissued.delete(one);
-  if (
-    !replayed &&
-    failures.suspect() &&
-    !journal.operations.some((one) => one.call === operation.stored)
-  ) {
+  const isIssued = ({ order }: StoredOperation): boolean =>
+    !replayed || order === replayed.position.order || order === Infinity;
+  const wasIssued = isStored || outcomes.unissued.byCall.has(operation.stored);
+  removeUnissued(outcomes.unissued, operation.stored, isIssued);
+  if (!replayed && failures.suspect() && !wasIssued) {
     await nextIteration();
     const detour = detourOf(state);
     // An overtaken operation came before the missing one in the earlier execution too.
     if (detour && isOvertaken(state, item) === false) throw detour;
   }
-  const history = { isFinal: failures.isFinal, repeat: failures.repeatOf(operation) };
+  const history = { isFinal: failures.isFinal, repeat: item.repeat };
   const own = operationJournalOf(state.execution, journal, operation.stored, item.origin, history);
   const found = replayed ?? (await operation.open(own, mayBeInLoser(state, item)));
   if ("read" in found) {
-    Object.assign(item, { state: "ending", position: found.position, isReplayed: true });
+    Object.assign(item, { position: found.position, isReplayed: true });
+    const hasLost = (race: Node): boolean => hasLostRace(journal, race, operation);
+    const isLast = operation.kind === "children" && racesOf(item.node).some(hasLost);
+    setState(state, item, "ending", isLast ? Number.MAX_SAFE_INTEGER : found.position.order);
     outcomes.lastOrder = Math.max(outcomes.lastOrder, Math.ceil(found.position.order));
     return found.read();
   }
@@ -158,7 +175,7 @@ async function runWhenReady(
   outcomes.signal?.throwIfAborted();
   // A step counts as following every outcome that the handler got before the step started.
   if (operation.kind === "step") Object.assign(item.origin, { after: state.loop.lastHanded });
-  if (item.state === "opening") item.state = "running";
+  if (item.state === "opening") setState(state, item, "running");
   changed(state);
   // A step that races against a wait starts after the next poll, so that a message that has already
   // arrived wins, however quick the step is.
@@ -174,8 +191,9 @@ async function runWhenReady(
  */
 function entersUnseenRace(state: StepsState): boolean {
   if (state.watcher.graph.isComplete || state.hasReturned || !mayNeedHooks(state)) return false;
+  if (state.outcomes.counts.opening < state.outcomes.pending.size) return false;
   const operations = pendingOf(state);
-  const areNew = operations.every((one) => one.state === "opening" && one.operation.isImmediate);
+  const areNew = operations.every((one) => one.operation.isImmediate);
   return areNew && operations.some(({ node }) => racesOf(node).length > 0);
 }
 
@@ -225,13 +243,22 @@ const handOverOf = (state: StepsState): Condition => ({
 
 async function load(state: StepsState): Promise<Journal> {
   const { execution, outcomes } = state;
-  const journal = await loadJournal(execution);
-  const failures = failuresOf(execution, journal, (error) => fail(state, error));
-  for (const one of [...journal.operations, ...failures.operations, ...failures.overtakers])
-    if (!one.isNested) outcomes.unissued.add(one);
-  const lastOrder = Math.max(journal.lastOrder, failures.lastOrder);
-  Object.assign(outcomes, { journal, failures, lastOrder, storedOrder: lastOrder });
+  const journal = journalOf(execution);
+  await journal.refresh(execution);
+  const failures = failuresOf(state, journal, (error) => fail(state, error));
+  Object.assign(outcomes, { journal, failures });
+  noteStored(state, [...storedOperationsOf(journal.stored()), ...failures.operations]);
   return journal;
+}
+
+/** Notes the operations that other executions have stored, and that the handler will issue. */
+export function noteStored({ outcomes }: StepsState, added: readonly StoredOperation[]): void {
+  const stored = (outcomes.journal as Journal).stored();
+  addUnissued(outcomes.unissued, added);
+  const known = [outcomes.lastOrder, stored.lastOrder, (outcomes.failures as Failures).lastOrder()];
+  outcomes.lastOrder = Math.max(...known);
+  outcomes.storedOrder = outcomes.lastOrder;
+  outcomes.storedAfter = stored.lastAfter.any;
 }
 
 /**
@@ -272,9 +299,12 @@ async function awaitSnooze(state: StepsState, item: PendingOperation): Promise<u
 
 function untilMet(state: StepsState, item: PendingOperation, condition: Condition): Promise<Ready> {
   return new Promise((resolve) => {
-    Object.assign(item, { state: "waiting", condition });
+    item.condition = condition;
+    item.inContext ??= AsyncLocalStorage.snapshot();
+    setState(state, item, "waiting");
     item.start = (ready, isCertain) => {
-      item.state = "running";
+      item.start = undefined;
+      setState(state, item, "running");
       if (isCertain) controlOf(state, item).end();
       resolve(ready);
     };
@@ -300,9 +330,10 @@ function controlOf(state: StepsState, item: PendingOperation): OperationControl 
       !state.outcomes.signal?.aborted &&
       !state.execution.completing,
     retry(error, condition) {
-      (item.region as Region).isRetried = true;
+      const region = Object.assign(item.region as Region, { isRetried: true });
       const timing = timingOf(state);
-      state.outcomes.failures?.forgetNested(state.outcomes.received, { error, timing });
+      if (region.hasCalls)
+        state.outcomes.failures?.forgetNested(state.outcomes.received, { error, timing });
       return runWhenReady(state, item, condition);
     },
   };
@@ -319,15 +350,14 @@ function untilAborted(running: Promise<unknown>, signal: AbortSignal): Promise<u
 /**
  * Assigns the outcome of an operation its sequence number and timing, unless it has them already.
  */
-function end(
-  { execution, outcomes, watcher: { graph } }: StepsState,
-  item: PendingOperation,
-): Position {
-  item.state = "ending";
-  if (item.position !== undefined) return item.position;
-  // An incomplete graph may miss a promise that the handler awaits.
-  const isIdle = graph.isComplete && plainAwaitsIn(graph).length === 0;
-  const timing = { ...roundOf(stateOf(execution)), isIdle };
-  item.position = { order: ++outcomes.lastOrder, timing };
+function end(state: StepsState, item: PendingOperation): Position {
+  const { execution, outcomes, watcher } = state;
+  if (item.position === undefined) {
+    // An incomplete graph may miss a promise that the handler awaits.
+    const isIdle = watcher.graph.isComplete && plainAwaitsIn(watcher.graph).length === 0;
+    const timing = { ...roundOf(stateOf(execution)), isIdle };
+    item.position = { order: ++outcomes.lastOrder, timing };
+  }
+  setState(state, item, "ending");
   return item.position;
 }

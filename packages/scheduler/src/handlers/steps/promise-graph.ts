@@ -4,6 +4,7 @@
 // docs/internals/waits.md.
 
 import { AsyncLocalStorage } from "node:async_hooks";
+import { unseen } from "../../model/neutral-context.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import type { Operation } from "./operation.ts";
 
@@ -43,6 +44,8 @@ export interface Node {
   isSettled: boolean;
   /** Set once anything has awaited the promise or called its `then`. */
   isUsed?: true;
+  /** Called when something next does so. */
+  onUse?: (() => void)[];
 }
 
 /** The code that a promise was created in: the handler itself, or the function of one step. */
@@ -58,6 +61,8 @@ export interface Region {
   isRetried?: boolean;
   /** Set for a step that has made a call after the execution was halted, and so cannot end. */
   isHeld?: boolean;
+  /** Set for the try of a step whose function has issued an operation. */
+  hasCalls?: boolean;
   /** For a step: its pending awaits of promises from outside the step, each with its start time. */
   readonly blockers: Map<Node, number>;
 }
@@ -70,6 +75,8 @@ export interface Graph {
   /** Whether the graph is complete, and no allowance can end its tracking. */
   staysComplete?: boolean;
   readonly pending: Map<Node, Promise<unknown> | undefined>;
+  /** Each pending node that is plain, and some that no longer are either. */
+  plain?: Set<Node>;
   /** The combinators that have settled before all of their members. */
   readonly decided: Node[];
   /**
@@ -91,6 +98,9 @@ export interface Watcher {
   open(): boolean;
   /** Adds the promise of an operation that the running code has just issued, or of a held call. */
   add(operation: Operation | undefined, promise: Promise<unknown>): Node;
+  /** Turns the hooks off while the handler is kept, and keeps the graph as it is for `resume`. */
+  pause(): void;
+  resume(): void;
   close(): void;
 }
 
@@ -118,12 +128,19 @@ export function newNode(
   return node;
 }
 
+export function markPlain(node: Node): void {
+  node.kind = "plain";
+  node.graph.plain ??= new Set();
+  node.graph.plain.add(node);
+}
+
 export function link(reaction: Node, source: Node): void {
   const { region } = reaction;
   reaction.source = source;
   reaction.operation = source.operation;
   source.users.add(reaction);
   source.isUsed = true;
+  if (source.onUse) for (const listener of source.onUse.splice(0)) unseen(listener);
   const isPlain = source.kind === "plain" && source.isCertain && !source.wraps;
   if (region?.isStep && source.region !== region && !isPlain)
     region.blockers.set(reaction, realTimers.now());

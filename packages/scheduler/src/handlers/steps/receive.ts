@@ -75,14 +75,14 @@ async function readOldest(execution: Execution, channels: readonly string[]) {
 
 /** An operation whose condition is a message or its timeout, whichever came first. */
 export function receiveOperation(
-  receiver: Receiver,
+  currentReceiver: () => Receiver,
   name: string,
   options = {} as ReceiveOptions,
 ): Operation {
   checkName("call of receive", name, options);
   const { key } = options;
   const stored = operationName("message", name, key);
-  const parse = messageParser(receiver.execution, name);
+  const parse = messageParser(currentReceiver().execution, name);
   return {
     kind: "message",
     name,
@@ -90,6 +90,7 @@ export function receiveOperation(
     stored,
     mayWait: true,
     async open(journal) {
+      const receiver = currentReceiver();
       const entry = journal.get(stored);
       const hasTimedOut = entry !== undefined && isTimeout(stored, entry);
       const restartCount = entry?.position.timing?.restartCount ?? 0;

@@ -15,6 +15,8 @@ const IGNORED_MS = 10_000;
 export interface Rejections {
   /** Records an error that an operation throws to the handler. `node` is its promise. */
   add(error: unknown, node?: Node): void;
+  /** Listens again after `close`, for a kept handler. */
+  listen(): void;
   /** Stops listening, and returns the errors that nothing has handled. */
   close(): Promise<readonly unknown[]>;
 }
@@ -23,12 +25,16 @@ export function rejectionsOf(): Rejections {
   const errors = new Map<unknown, Node | undefined>();
   const unhandled = new Map<object, unknown>();
   let stop: (() => void) | undefined;
+  const listen = (): void => {
+    stop?.();
+    if (errors.size > 0) stop = claim(errors, unhandled, MAX_LISTENING_MS);
+  };
   return {
     add(error, node) {
       errors.set(error, node);
-      stop?.();
-      stop = claim(errors, unhandled, MAX_LISTENING_MS);
+      listen();
     },
+    listen,
     async close() {
       if (errors.size === 0) return [];
       await nextIteration();

@@ -6,11 +6,12 @@ import type { Origin, StoredOperation } from "../../model/journal-entries.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import { storedName } from "../../model/stored-names.ts";
 import { fatal } from "../execution/errors.ts";
-import { operationsIn, plainAwaitsIn, racesOf } from "./awaits.ts";
+import { operationsIn, plainAwaitsIn, plainIn, racesOf } from "./awaits.ts";
 import type { Journal } from "./journal.ts";
 import type { Operation } from "./operation.ts";
 import type { Graph, Node } from "./promise-graph.ts";
 import { type PendingOperation, pendingOf, type StepsState } from "./state.ts";
+import { removeUnissued, someUnissued } from "./unissued.ts";
 
 /** How long a replay waits for a timer: `factor` times as long as at first, plus a margin. */
 const TIMER = { factor: 1.25, slackMs: 1_000, racedMs: 10_000 };
@@ -39,11 +40,12 @@ export async function noteTimerWin(state: StepsState, race: Node): Promise<Error
   const losers = pendingOf(state).filter(({ node }) => racesOf(node, true).includes(race));
   loop.overtaking = overtook;
   const journal = await outcomes.loading?.catch(() => undefined);
-  const earlier = [...unissued].filter((one) => indexes.has(one.overtook?.call ?? ""));
-  for (const one of earlier) if (one.call === TIMER_WIN) unissued.delete(one);
+  const earlier = [...unissued.overtakers].filter((one) => indexes.has(one.overtook?.call ?? ""));
+  removeUnissued(unissued, TIMER_WIN, (one) => earlier.includes(one));
   const winner = losers.find(({ operation }) => {
     const entry = operation.kind === "children" ? undefined : journal?.get(operation.stored);
-    return entry?.origin !== undefined && !entry.position.timing?.isIdle;
+    if (entry?.origin === undefined || entry.position.order > outcomes.storedOrder) return false;
+    return !entry.position.timing?.isIdle;
   });
   if (winner && earlier.length === 0) return raceError(winner, "won", "lose");
   if (overtook)
@@ -69,7 +71,7 @@ export function originOf(state: StepsState, isNested: boolean): Origin {
 export function isOvertaken(state: StepsState, item: PendingOperation): boolean | Error {
   const { outcomes, loop, watcher } = state;
   if (loop.halt || state.phase !== "running") return false;
-  for (const stored of outcomes.unissued) {
+  for (const stored of outcomes.unissued.overtakers) {
     const { overtook } = stored;
     const rival = overtook && outcomes.indexes.get(overtook.call);
     if (!overtook || rival === undefined || item.index > rival) continue;
@@ -79,13 +81,13 @@ export function isOvertaken(state: StepsState, item: PendingOperation): boolean 
     const limitMs = overtook.ms * TIMER.factor + (isRaced ? TIMER.racedMs : TIMER.slackMs);
     if (realTimers.now() - item.issuedAt < limitMs) return true;
     if (isRaced) return raceError(item, "lost", "win");
-    outcomes.unissued.delete(stored);
+    removeUnissued(outcomes.unissued, stored.call, (one) => one === stored);
   }
   return false;
 }
 
-const mayAwaitTimer = ({ hasHooks, isComplete, pending }: Graph): boolean =>
-  !hasHooks || !isComplete || [...pending.keys()].some(({ kind }) => kind === "plain");
+const mayAwaitTimer = (graph: Graph): boolean =>
+  !graph.hasHooks || !graph.isComplete || plainIn(graph).length > 0;
 
 function raceError({ operation }: PendingOperation, before: string, now: string): Error {
   const what = `${quote(operation.name)} has ${before} a race against a promise outside any step`;
@@ -103,7 +105,7 @@ export function detourOf({ outcomes, loop }: StepsState): Error | undefined {
   // An unwatched execution can take any plain promise for a timer, so such a win proves no path.
   const isSkipped = ({ call, after }: StoredOperation): boolean =>
     call !== TIMER_WIN && after >= (suspect?.order ?? Infinity) && after <= loop.lastHanded;
-  return suspect && [...outcomes.unissued].some(isSkipped) ? suspect.error : undefined;
+  return suspect && someUnissued(outcomes.unissued, isSkipped) ? suspect.error : undefined;
 }
 
 /**

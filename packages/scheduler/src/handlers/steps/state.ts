@@ -1,15 +1,18 @@
 // The state of the operations in one execution of a handler. Each part names the file that owns it.
 
 import { isInStep } from "../../model/handler-frame.ts";
-import type { Origin, Position, StoredOperation } from "../../model/journal-entries.ts";
+import type { Origin, Position } from "../../model/journal-entries.ts";
 import type { ReceivedOutcome, Thrown } from "../../model/received-outcomes.ts";
 import { type Execution, isInterruption, type Unmet } from "../execution/execution.ts";
 import { awaitsOperation, useOf } from "./awaits.ts";
+import type { ChildWaits } from "./children.ts";
 import type { Failures } from "./failures.ts";
 import type { Journal } from "./journal.ts";
 import type { Condition, Operation, Ready } from "./operation.ts";
 import { type Node, type Region, stepRegions, type Watcher } from "./promise-graph.ts";
+import type { Receiver } from "./receive.ts";
 import type { Rejections } from "./rejections.ts";
+import type { Unissued } from "./unissued.ts";
 
 /** An operation whose outcome the handler does not have yet. Owned by `perform.ts`. */
 export interface PendingOperation {
@@ -18,19 +21,28 @@ export interface PendingOperation {
   readonly origin: Origin;
   /** The number of earlier operations in this execution. */
   readonly index: number;
-  /** The real time at which the operation was issued. */
-  readonly issuedAt: number;
+  /** The real time at which the operation was last opened. */
+  issuedAt: number;
+  /** They settle the operation's promise. */
+  readonly resolve: (value: unknown) => void;
+  readonly reject: (error: unknown) => void;
+  /** Which operation with its name this is, from 0. A handler may repeat a failed operation. */
+  repeat?: number;
+  /** For an operation that waits: calls a function in the async context of its caller. */
+  inContext?: <T>(run: () => T) => T;
+  /** Set while a kept handler leaves the operation out of `pending`. */
+  isParked?: boolean;
   /**
    * `opening` while the journal is read, `ending` once the outcome is certain, and `held` if it
-   * gets none in this execution.
+   * gets none in this execution. Only `setState` changes it.
    */
-  state: "opening" | "waiting" | "running" | "ending" | "held";
+  readonly state: "opening" | "waiting" | "running" | "ending" | "held";
   condition?: Condition;
   /**
    * Starts a waiting operation. With `isCertain`, its outcome gets its position in the order at
    * once.
    */
-  start?: (ready: Ready, isCertain?: boolean) => void;
+  start?: ((ready: Ready, isCertain?: boolean) => void) | undefined;
   /**
    * The tries of steps that may have issued the operation: one at most, if promises are tracked.
    */
@@ -47,6 +59,10 @@ export interface PendingOperation {
 /** The operations and outcomes of one execution of a handler. Owned by `perform.ts`. */
 export interface Outcomes {
   readonly pending: Map<Operation, PendingOperation>;
+  /** How many of those are in each state. */
+  readonly counts: Record<PendingOperation["state"], number>;
+  /** Those in the state `ending`, by their `turn`, with the next one last. */
+  readonly ending: { readonly item: PendingOperation; readonly turn: number }[];
   /** The operations that have not failed, by their stored names. */
   readonly issued: Map<
     string,
@@ -54,8 +70,7 @@ export interface Outcomes {
   >;
   /** The index of the last operation with each stored name. */
   readonly indexes: Map<string, number>;
-  /** The stored operations outside any step that this execution has not issued yet. */
-  readonly unissued: Set<StoredOperation>;
+  readonly unissued: Unissued;
   readonly rejections: Rejections;
   readonly received: ReceivedOutcome[];
   count: number;
@@ -70,6 +85,8 @@ export interface Outcomes {
   /** The highest sequence number of any outcome, and of one that an earlier execution stored. */
   lastOrder: number;
   storedOrder: number;
+  /** The highest `after` of an operation that an earlier execution stored. */
+  storedAfter: number;
   /**
    * The first `fatal` error, or `PermanentError` of an operation that the handler did not wait for.
    */
@@ -81,6 +98,10 @@ export interface Loop {
   /** The last outcome that the handler has received, and the highest sequence number of any. */
   last?: PendingOperation;
   lastHanded: number;
+  /** The sequence number of the last replayed outcome, until the handler gets that of a new wait. */
+  lastReplayed: number | undefined;
+  /** The last outcome that the handler had received when the Job began to wait, or -1. */
+  readonly reportedUpTo: number;
   readonly startedAt: number;
   /** True from an operation or an outcome until the microtasks that follow from it have run. */
   isReacting?: boolean;
@@ -103,6 +124,8 @@ export interface Loop {
   halt?: unknown;
   /** Whether the handler has made a call that `skipCall` leaves pending. */
   hasHeldCall?: boolean;
+  /** How many calls `skipCall` has rejected. */
+  rejectedCalls: number;
   /**
    * How late the most recent waiting operation started, counted from when its condition was met or,
    * if that is later, from when the handler first reached the operation.
@@ -119,12 +142,16 @@ export interface Loop {
 }
 
 /**
- * The state of all operations in one execution of a handler. `close.ts` owns the mutable fields.
+ * The state of all operations of a handler. `close.ts` owns the mutable fields, and `kept.ts` resets
+ * them for the next execution.
  */
 export interface StepsState {
   readonly execution: Execution;
-  /** Ends the execution without its handler, whose calls stay pending. */
-  dropHandler(reason: unknown): void;
+  /** Ends an execution without its handler, whose calls stay pending. */
+  dropHandler(execution: Execution, reason: unknown): void;
+  /** What the waits of this execution share, created on first use. */
+  childWaits?: ChildWaits | undefined;
+  receiver?: Receiver | undefined;
   readonly watcher: Watcher;
   readonly outcomes: Outcomes;
   readonly loop: Loop;
@@ -136,11 +163,54 @@ export interface StepsState {
   onIdle?: () => void;
 }
 
-export const pendingOf = (
-  state: StepsState,
+export function pendingOf(
+  { outcomes: { pending, counts } }: StepsState,
   only?: PendingOperation["state"],
-): readonly PendingOperation[] =>
-  [...state.outcomes.pending.values()].filter((item) => item.state === (only ?? item.state));
+): readonly PendingOperation[] {
+  if (only !== undefined && counts[only] === 0) return [];
+  return [...pending.values()].filter((item) => item.state === (only ?? item.state));
+}
+
+export function addPending({ outcomes }: StepsState, item: PendingOperation): void {
+  outcomes.pending.set(item.operation, Object.assign(item, { state: "opening" }));
+  outcomes.counts.opening += 1;
+}
+
+export function removePending({ outcomes }: StepsState, item: PendingOperation): void {
+  leaveState(outcomes, item);
+  outcomes.pending.delete(item.operation);
+}
+
+/** `turn` orders the operations in the state `ending`, and is their sequence number by default. */
+export function setState(
+  { outcomes }: StepsState,
+  item: PendingOperation,
+  next: PendingOperation["state"],
+  turn = item.position?.order ?? 0,
+): void {
+  if (item.state === next) return;
+  leaveState(outcomes, item);
+  Object.assign(item, { state: next });
+  outcomes.counts[next] += 1;
+  if (next !== "ending") return;
+  const { ending } = outcomes;
+  let [low, high] = [0, ending.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if ((ending[middle]?.turn as number) > turn) low = middle + 1;
+    else high = middle;
+  }
+  ending.splice(low, 0, { item, turn });
+}
+
+function leaveState({ counts, ending }: Outcomes, item: PendingOperation): void {
+  counts[item.state] -= 1;
+  if (item.state !== "ending") return;
+  ending.splice(
+    ending.findLastIndex((one) => one.item === item),
+    1,
+  );
+}
 
 /**
  * The operations that are doing work: neither waiting for a condition nor, as a step, for another
@@ -163,13 +233,13 @@ export const isAwaited = (node: Node): boolean => !["unused", "dropped"].include
 
 /** The tries of steps whose functions may contain the running code. Empty outside any step. */
 export function callersOf(state: StepsState): readonly Region[] {
-  const steps = pendingOf(state, "running").flatMap(({ region }) => region ?? []);
+  const steps = (): Region[] => pendingOf(state, "running").flatMap(({ region }) => region ?? []);
   const started = stepRegions.getStore();
   // The function of a step can outlast its timeout.
-  const isOwn = started && (steps.includes(started) || (started.hasTimeout && isInStep()));
+  const isOwn = started && (steps().includes(started) || (started.hasTimeout && isInStep()));
   const region = isOwn ? started : state.watcher.currentRegion();
   if (region) return region.isStep ? [region] : [];
-  return steps.length > 0 && isInStep() ? steps : [];
+  return state.outcomes.counts.running > 0 && isInStep() ? steps() : [];
 }
 
 export const isStopping = ({ outcomes }: StepsState): boolean =>

@@ -28,7 +28,6 @@ export function stepOperation(
   body: (context: StepContext) => unknown,
   options: StepOptions = {},
 ): Operation {
-  const { execution } = state;
   checkName("step", name, options);
   if (typeof body !== "function") {
     throw new PermanentError(`the step ${quote(name)} needs a function, found ${quote(body)}`);
@@ -48,6 +47,7 @@ export function stepOperation(
     mayWait: !isImmediate || hasRetries(options),
     isImmediate,
     async open(journal) {
+      const { execution } = state;
       const entry = journal.get(stored);
       if (entry && !needsNewResult(execution, journal, entry))
         return { position: entry.position, read: () => replayStepResult(execution, name, entry) };

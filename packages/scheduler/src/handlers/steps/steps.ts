@@ -1,23 +1,26 @@
-// The entry point of this folder: `step`, `children` and `receive` for one execution of a handler.
+// The entry point of this folder: the calls of a handler that have a stored outcome.
 
 import { currentTask } from "@mesh/jobs";
-import { notesOf, readJob } from "../../model/job-state.ts";
+import { readJob } from "../../model/job-state.ts";
 import { inRegion, unseen } from "../../model/neutral-context.ts";
 import type { JobRecord } from "../../model/records.ts";
 import { type Execution, type Steps, signalOf } from "../execution/execution.ts";
-import { childrenOperation, childWaitsOf } from "./children.ts";
+import { type ChildWaits, childrenOperation, childWaitsOf } from "./children.ts";
 import { close } from "./close.ts";
 import { issue, skipCall } from "./issue.ts";
 import { fail, NOT_WATCHED, newLoop } from "./loop.ts";
+import { patchOperation } from "./patch.ts";
 import { stepRegions, type Watcher } from "./promise-graph.ts";
-import { receiveOperation, receiverOf } from "./receive.ts";
+import { type Receiver, receiveOperation, receiverOf } from "./receive.ts";
 import { ignoreIfUnhandled, rejectionsOf } from "./rejections.ts";
 import { noteTimerWin } from "./replay.ts";
-import { hasFailed, pendingOf, type StepsState, timingOf, workingOf } from "./state.ts";
+import { hasFailed, type StepsState, timingOf, workingOf } from "./state.ts";
 import { stepOperation } from "./step.ts";
+import { newUnissued } from "./unissued.ts";
 import { type Allowance, watchWithHooks } from "./with-hooks.ts";
 import { watchWithoutHooks } from "./without-hooks.ts";
 
+export { type KeptHandler, keptHandlerOf } from "./job-cache.ts";
 export { saveQuoted } from "./journal.ts";
 export { MAX_ABANDONED_MS } from "./loop.ts";
 export { decodeStepResult } from "./step-results.ts";
@@ -62,21 +65,24 @@ export function createSteps(execution: Execution, dropHandler: StepsState["dropH
     dropHandler,
     outcomes: {
       pending: new Map(),
+      counts: { opening: 0, waiting: 0, running: 0, ending: 0, held: 0 },
+      ending: [],
       issued: new Map(),
       indexes: new Map(),
-      unissued: new Set(),
+      unissued: newUnissued(),
       rejections: rejectionsOf(),
       received: [],
       count: 0,
       lastOrder: 0,
       storedOrder: 0,
+      storedAfter: 0,
     },
-    loop: newLoop(execution.record.history === undefined),
+    loop: newLoop(execution.record),
     phase: hasHandlerEnded ? "closed" : "running",
   };
   const { loop } = state;
-  const [childWaits, receiver] = [childWaitsOf(execution), receiverOf(execution)];
-  const { reportedUpTo = -1 } = notesOf(execution.record);
+  const childWaits = (): ChildWaits => (state.childWaits ??= childWaitsOf(state.execution));
+  const receiver = (): Receiver => (state.receiver ??= receiverOf(state.execution));
   watcher.graph.onPlainWin = (race) =>
     void unseen(() =>
       inRegion(undefined, () =>
@@ -89,21 +95,22 @@ export function createSteps(execution: Execution, dropHandler: StepsState["dropH
     children: (name, jobs, options) =>
       issue(state, name, () => childrenOperation(childWaits, name, jobs as never, options)),
     receive: (name, options) => issue(state, name, () => receiveOperation(receiver, name, options)),
+    patched: (name, options) => issue(state, name, () => patchOperation(state, name, options)),
     hold() {
-      state.outcomes.signal ??= signalOf(execution);
+      state.outcomes.signal ??= signalOf(state.execution);
       return skipCall(state);
     },
     noteThrow() {
       state.thrownTiming = timingOf(state);
     },
-    isInert: () => execution.dropReason !== undefined || hasFailed(state),
+    isInert: () => state.execution.dropReason !== undefined || hasFailed(state),
     isWorking: () => workingOf(state).length > 0,
     isSuspended: () => loop.suspendedFor !== undefined,
     // A step's function always does new work, and its callbacks may have lost its async context.
     isRepeating: () =>
-      loop.lastHanded <= reportedUpTo &&
+      loop.lastHanded <= loop.reportedUpTo &&
       !stepRegions.getStore() &&
-      (loop.isReacting === true || pendingOf(state, "running").length === 0),
+      (loop.isReacting === true || state.outcomes.counts.running === 0),
     close: (failure) => close(state, failure),
   };
 }

@@ -5,7 +5,7 @@ import { inRegion, running, unseen } from "../../model/neutral-context.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import { hasLost, isBranch, isRace, useOf } from "./awaits.ts";
 import type { Graph, Node, Region, Watcher } from "./promise-graph.ts";
-import { link, newNode, newRegion, unlink } from "./promise-graph.ts";
+import { link, markPlain, newNode, newRegion, unlink } from "./promise-graph.ts";
 import { hasUsableHooks, makersOf, tryHooks } from "./promise-hooks.ts";
 
 const COMBINATOR = /^(race|any|all|allSettled)$/;
@@ -135,6 +135,8 @@ export function watchWithHooks(allowance: Allowance): Watcher | undefined {
       else if (!graph.isComplete) running.region = graph.presumed;
       return node;
     },
+    pause: () => removeHooks(graph),
+    resume: () => addHooks(graph),
     close() {
       isClosed = true;
       if (allowance.promises !== Infinity) allowance.promises = Math.min(allowance.promises, left);
@@ -144,17 +146,25 @@ export function watchWithHooks(allowance: Allowance): Watcher | undefined {
 }
 
 function startWatching(graph: HookedGraph): true {
-  if (openGraphs.size === 0) stopHooks = tryHooks(HOOKS);
-  openGraphs.add(graph);
-  graph.isOpen = true;
+  addHooks(graph);
   graph.pending.clear();
   return true;
 }
 
 function stopWatching(graph: HookedGraph): void {
-  graph.isOpen = false;
   // Clearing allocates a new table, also for an empty map.
   if (graph.pending.size > 0) graph.pending.clear();
+  removeHooks(graph);
+}
+
+function addHooks(graph: HookedGraph): void {
+  if (openGraphs.size === 0) stopHooks = tryHooks(HOOKS);
+  openGraphs.add(graph);
+  graph.isOpen = true;
+}
+
+function removeHooks(graph: HookedGraph): void {
+  graph.isOpen = false;
   if (!openGraphs.delete(graph) || openGraphs.size > 0) return;
   stopHooks?.();
   after();
@@ -237,7 +247,7 @@ function init(promise: Tagged, parent: Tagged | undefined): void {
   // The engine itself calls `then` on a promise that an async function returns, with no user frame.
   const hasCaller = code !== undefined && !file.endsWith("/task_queues");
   // A promise that Node.js creates internally counts as plain, however it is chained.
-  if (hasCaller && file.startsWith("node:") && !source?.operation) node.kind = "plain";
+  if (hasCaller && file.startsWith("node:") && !source?.operation) markPlain(node);
   else if (parent !== undefined) {
     node.kind = maker === "then" && hasCaller ? "then" : "await";
     // A parent promise that this step created without a node may belong to an async function that
@@ -247,7 +257,7 @@ function init(promise: Tagged, parent: Tagged | undefined): void {
     else if (maker === "then" && COMBINATOR.test(caller)) join(node);
     else if (node.kind === "then" && caller === "") wrap(node, frames.slice(1));
   } else if (maker === "Promise" || maker === "withResolvers") {
-    Object.assign(node, { kind: "plain", site: siteOf(code) });
+    markPlain(Object.assign(node, { site: siteOf(code) }));
   } else if (COMBINATOR.test(maker)) {
     graph.recent = [Object.assign(node, { kind: maker, members: [] }), ...graph.recent.slice(0, 3)];
   } else if (hasCaller && code === frames[0]) {
@@ -281,18 +291,15 @@ function own(reaction: HookedNode, frame: NodeJS.CallSite | undefined): void {
   if (started.includes(owner as HookedNode)) started.length = started.indexOf(owner as HookedNode);
 }
 
-const pendingOperations = ({ pending }: Graph): readonly Node[] =>
-  [...pending.keys()].filter(({ kind }) => kind === "operation");
+const hasPendingOperation = ({ pending }: Graph, matches = (_: Node): boolean => true): boolean =>
+  pending.keys().some((node) => node.kind === "operation" && matches(node));
 
 /**
  * Whether to read the stack for a new promise. That continues while an operation is still needed,
  * because any promise may then be an await in concurrent code.
  */
 function needsStack(graph: HookedGraph): boolean {
-  if (
-    --graph.stacksLeft === 0 &&
-    pendingOperations(graph).some((node) => useOf(node) !== "dropped")
-  )
+  if (--graph.stacksLeft === 0 && hasPendingOperation(graph, (node) => useOf(node) !== "dropped"))
     graph.stacksLeft = MAX_STRETCH;
   return graph.stacksLeft > 0;
 }
@@ -301,6 +308,7 @@ function foreignSource(reaction: HookedNode, kind: "then" | "plain"): HookedNode
   const { graph, region } = reaction;
   reaction.hasForeignSource = true;
   const node = newNode(kind, graph, kind === "then" ? region : undefined);
+  if (kind === "plain") markPlain(node);
   return Object.assign(node, { graph, isCertain: graph.isComplete });
 }
 
@@ -308,7 +316,7 @@ function react(reaction: HookedNode, source: HookedNode): void {
   const { graph } = reaction;
   // A pending async function would have awaited something since its creation. If nothing was
   // awaited, the promise is plain, such as one from a native add-on.
-  if (source.kind === "function" && source.reactions === graph.reactions) source.kind = "plain";
+  if (source.kind === "function" && source.reactions === graph.reactions) markPlain(source);
   graph.reactions += 1;
   link(reaction, source);
 }
@@ -329,7 +337,7 @@ function join(member: HookedNode): void {
   if (isKnown) into.members?.push(member);
   // Only hooks see all of a race that involves operations, so they stay on for its handler.
   const isOuterRace = isKnown && isRace(into) && !into.region?.isStep;
-  if (isOuterRace && pendingOperations(graph).length > 0) graph.allowance.promises = Infinity;
+  if (isOuterRace && hasPendingOperation(graph)) graph.allowance.promises = Infinity;
 }
 
 /**
@@ -404,7 +412,7 @@ function isWonByPlain(race: HookedNode): boolean {
   if (!isRace(race) || !graph.isAfterPlain || race.region?.isStep) return false;
   if (!members.some(({ source }) => source)) return false;
   const mayHaveOperations =
-    race.endedOperations !== graph.endedOperations || pendingOperations(graph).length > 0;
+    race.endedOperations !== graph.endedOperations || hasPendingOperation(graph);
   return members.some(({ operation }) => operation) || (mayHaveOperations && isBranch(race));
 }
 

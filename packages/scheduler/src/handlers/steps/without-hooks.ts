@@ -20,6 +20,8 @@ export function watchWithoutHooks(): Watcher {
       void observed(promise, node);
       return node;
     },
+    pause() {},
+    resume() {},
     close: () => graph.pending.clear(),
   };
 }

@@ -1,7 +1,7 @@
 // The reads of a running handler: its journal, its messages, and the state of its children.
 
 import type { JobWaitFor } from "@mesh/jobs";
-import { type JobRecord, keyText } from "../../model/records.ts";
+import type { JobRecord } from "../../model/records.ts";
 import { callPrefixOf } from "../../model/waits.ts";
 import { hasFailed } from "../child-summaries.ts";
 import type { Columns, Row, Statement } from "../database.ts";
@@ -12,6 +12,9 @@ import {
   byCall,
   type CallProgress,
   callsOf,
+  type JournalAnchor,
+  type JournalRow,
+  MAX_ROW_OUTCOME_BYTES,
   messagesByChannel,
   type OldestMessage,
   type ParentCall,
@@ -23,14 +26,13 @@ import type { SqlDatabase, SqlDialect } from "./base/dialect.ts";
 import { JOB_KEY } from "./base/job-rows.ts";
 import { JOB_PARAMETERS, messageRows } from "./base/message-rows.ts";
 import { sqlChildSummaries, summariesOf } from "./child-summaries.ts";
-import { journalCache, NO_ROWS, type StampedRow, withRows } from "./journal-cache.ts";
 
 const CALL: Columns = [...JOB_KEY, ["call", "call", "text"]];
 
 /**
  * Bounds on what is read before the handler asks for it, because a Job may resume often while a
  * large call goes on: the calls whose summaries are read, the children and the bytes of results of
- * each, and the values of messages. The bytes also bound each stored outcome of a call.
+ * each, and the values of messages.
  */
 const AHEAD = { calls: 8, children: 100, bytes: 64 * 1024, messages: 8 };
 
@@ -44,13 +46,15 @@ const ESCAPED_NAME = "\x01";
 export const withDecodedName = <T extends { readonly name: string }>(entry: T): T =>
   entry.name.startsWith(ESCAPED_NAME) ? { ...entry, name: JSON.parse(entry.name.slice(1)) } : entry;
 
+/** No row has an empty name. */
+const NO_ANCHOR: JournalAnchor = { kind: "step", name: "", at: 0 };
+
 type ReadMethods = "resume" | "outcome" | "progress" | "children" | "oldestMessages";
 
 export function journalReadMethods(database: SqlDatabase): Pick<WaitStore, ReadMethods> {
   const { exec } = database;
   const sql = readStatements(database);
   const summaries = sqlChildSummaries(database);
-  const cache = journalCache();
   const readMessages = (job: JobRecord, channels: readonly string[]): Statement => [
     sql.oldestMessages,
     [...identityOf(job), JSON.stringify(channels)],
@@ -83,16 +87,14 @@ export function journalReadMethods(database: SqlDatabase): Pick<WaitStore, ReadM
     };
   };
   return {
-    async resume(job, waits) {
-      const known = cache.get(keyText(job));
-      const values = [...identityOf(job), callPrefixOf(job), known.lastSeq, `${known.checksum}`];
+    async resume(job, waits, { kind, name, at } = NO_ANCHOR) {
+      const values = [...identityOf(job), callPrefixOf(job), kind, name, at];
       const { statements, decode } = readAwaited(job, waits);
       const [rows = [], ...others] = await database.execAll([[sql.journal, values], ...statements]);
-      const added = rows.filter(({ seq }) => seq !== null) as unknown as StampedRow[];
-      const all = withRows(rows[0]?.is_known ? known : NO_ROWS, added.map(withDecodedName));
-      if (database.entryStamp) cache.set(keyText(job), all);
+      const isWhole = !rows[0]?.is_anchor;
+      const journal = (rows.slice(isWhole ? 0 : 1) as unknown as JournalRow[]).map(withDecodedName);
       const awaited = decode((one) => (one && others[statements.indexOf(one)]) ?? []);
-      return { journal: all.rows, awaited };
+      return { journal, isWhole, awaited };
     },
     async outcome(job, call) {
       const [row] = await exec(sql.outcome, [...identityOf(job), call]);
@@ -118,11 +120,9 @@ const progressOf = ({ unfinished, failed, ...call }: Row): CallProgress =>
 
 /** $1 to $3 are the namespace, id and creation time of the Job, unless $1 is the batch `i`. */
 function readStatements(dialect: SqlDialect) {
-  const { table, rows, seq, indexedBy, jsonValues, entryStamp = "null" } = dialect;
+  const { table, rows, seq, indexedBy, jsonValues } = dialect;
   const [jobs, data] = [table("jobs"), table("job_data")];
   const ofJob = "d.namespace = $1 and d.id = $2 and d.created_at = $3";
-  const inJournal = `${ofJob} and d.kind in ('outcome', 'step')
-    and (d.kind = 'step' or substr(d.name, 1, length($4)) = $4)`;
   const { channel, unreadOf } = messageRows(dialect);
   const isAwaited = `${channel("m")} in (select awaited.value from ${jsonValues("$4")} awaited)`;
   const anyChild = (status: string): string => `(select 1 from ${jobs} j
@@ -132,17 +132,19 @@ function readStatements(dialect: SqlDialect) {
     order by parent_call limit 1)`;
   return {
     /**
-     * Reads the steps, and the outcomes of the calls that begin with $4. It leaves out the rows up
-     * to $5 if their stamps have the sum $6. Without any row to return, it returns one of nulls.
+     * Reads the steps, and the outcomes of the calls that begin with $4. If the row with the kind
+     * $5, the name $6 and the time $7 exists, it starts at that row, and leaves out its value.
      */
-    journal: `with known as materialized (
-        select coalesce(cast(sum(${entryStamp}) as text) = $6, false) as is_known
-        from ${data} d where ${inJournal} and d.${seq} <= $5)
-      select is_known, d.kind, d.name, d.at, d.${seq} as seq, cast(${entryStamp} as text) as stamp,
-        case when d.kind = 'step' or octet_length(d.value) <= ${AHEAD.bytes} then d.value end
-          as value
-      from known
-      left join ${data} d on ${inJournal} and (d.${seq} > $5 or not is_known)
+    journal: `with anchor as materialized (
+        select coalesce((select d.${seq} from ${data} d
+          where ${ofJob} and d.kind = $5 and d.name = $6 and d.at = $7), 0) as seq)
+      select d.kind, d.name, d.at, d.${seq} = (select seq from anchor) as is_anchor,
+        case when d.${seq} > (select seq from anchor)
+          and (d.kind = 'step' or octet_length(d.value) <= ${MAX_ROW_OUTCOME_BYTES})
+          then d.value end as value
+      from ${data} d ${indexedBy("job_data_journal")}
+      where ${ofJob} and d.kind || '' in ('outcome', 'step') and d.${seq} >= (select seq from anchor)
+        and (d.kind = 'step' or substr(d.name, 1, length($4)) = $4)
       order by d.${seq}
       ${INDEX_ORDER}`,
 

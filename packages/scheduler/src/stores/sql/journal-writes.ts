@@ -128,17 +128,17 @@ const rowKeyOf = (row: Row): string => `${keyText(row as never)}\n${row.kind}\n$
  * creation time and version of the Job.
  */
 function writeStatements(dialect: SqlDialect) {
-  const { table, rows, rowLock, returningChanged, isRowLocked = "false" } = dialect;
+  const { table, rows, seq, nextSeq, rowLock, returningChanged, isRowLocked = "false" } = dialect;
   const [jobs, data] = [table("jobs"), table("job_data")];
   /** Builds the upsert of the entries whose Job `c` meets `guard`. */
-  const upsert = (guard: string): string => `insert into ${data} (
+  const upsert = (guard: string, alsoSet = ""): string => `insert into ${data} (
       namespace, id, created_at, kind, name, value, at)
     select c.namespace, c.id, c.created_at, i."kind", i."name", i."value", i."at"
     from ${rows(ENTRY)} i
     join ${jobs} c on c.namespace = i."namespace" and c.id = i."id"
     where c.created_at + 0 = i."createdAt" and ${guard}
     on conflict (namespace, id, created_at, kind, name)
-    do update set value = excluded.value, at = excluded.at
+    do update set value = excluded.value, at = excluded.at ${alsoSet}
     ${returningChanged("namespace, id, kind, name")}`;
   const takesReport = `(c.version = i."version"
     or c.version = i."version" + 1 and c.status = 'succeeded')`;
@@ -148,10 +148,13 @@ function writeStatements(dialect: SqlDialect) {
     and not exists (select 1 from ${data} d
       where d.namespace = $2 and d.id = $3 and d.created_at = $4 and d.kind = $6 and d.name = $7
         and substr(d.value, 1, ${IDENTIFYING_LENGTH}) = $8)`;
+  /** An overwritten entry moves to the end, where workers that know the journal read on. */
+  const upsertSteps = (lock: string): string =>
+    upsert(`c.version = i."version" ${rowLock(lock)}`, `, ${seq} = ${nextSeq}`);
   return {
-    steps: upsert(`c.version = i."version" ${rowLock("for share of c")}`),
+    steps: upsertSteps("for share of c"),
 
-    unlockedSteps: upsert(`c.version = i."version" ${rowLock("for share of c skip locked")}`),
+    unlockedSteps: upsertSteps("for share of c skip locked"),
 
     reports: upsert(takesReport),
 

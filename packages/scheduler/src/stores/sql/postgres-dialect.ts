@@ -49,8 +49,7 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     rows,
     seq: "seq",
     address: "ctid",
-    // A failover can repeat a sequence number and a transaction id, but not with the same time.
-    entryStamp: "hashtextextended(concat_ws(' ', d.seq, d.xmin, d.at), 0)",
+    nextSeq: "default",
     bytewise: `collate "C"`,
     asId: `collate "default"`,
     strpos: "strpos",

@@ -104,6 +104,7 @@ export const SQLITE_DIALECT: SqlDialect = {
   // batch is rolled back with its transaction or savepoint.
   orFail: " or fail",
   seq: "rowid",
+  nextSeq: "(select max(rowid) + 1 from mesh_job_data)",
   address: "rowid",
   bytewise: "",
   asId: "",

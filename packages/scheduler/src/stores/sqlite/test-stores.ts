@@ -90,9 +90,9 @@ export function withStoppedClock(store: SqlStore): SqlStore {
       children: async (parent, ...rest) =>
         inEndOrder(parent, await store.waits.children(parent, ...rest)),
       // Without the summaries that were read ahead, a parent reads them through `children`.
-      async resume(job, waits) {
-        const { journal, awaited } = await store.waits.resume(job, waits);
-        return { journal, awaited: { ...awaited, children: new Map() } };
+      async resume(...given) {
+        const { awaited, ...read } = await store.waits.resume(...given);
+        return { ...read, awaited: { ...awaited, children: new Map() } };
       },
     },
   };

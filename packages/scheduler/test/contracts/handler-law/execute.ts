@@ -44,6 +44,7 @@ export type Deploy = (service: {
   onEvent(event: SchedulerEvent): void;
   /** Is called before a worker stores a call. */
   onWrite(method: string): void;
+  readonly workers: Program["workers"];
 }) => Driver;
 
 export interface Execution extends History {
@@ -68,6 +69,7 @@ export async function execute(program: Program, deploy: Deploy): Promise<Executi
   const { load, lastEnd } = workOf(program, effects, host);
   const driver = deploy({
     load,
+    workers: program.workers,
     onEvent() {},
     onWrite(method) {
       if (host.now() >= STARTS_AT) effects.point(`before ${method}`);
@@ -124,16 +126,17 @@ export const onTestScheduler: Deploy = ({ load, onEvent }) => {
   };
 };
 
-/** One store for all programs, with a new worker for each instant and after each interruption. */
+/** One store for all programs, whose workers take turns, and are replaced after an interruption. */
 export function onStore(storeAt: StoreAt): Deploy {
   let now = START;
   const store = storeAt(() => now);
   const empty = memoryStore(() => now);
-  return ({ load, onEvent, onWrite }) => {
+  return ({ load, onEvent, onWrite, workers }) => {
     const calls = createScheduler({ store });
     let ending: ReturnType<Host["ending"]>;
     let isPaused = false;
-    let last: { work: JobHandlers; worker: Scheduler<JobHandlers> } | undefined;
+    const known = new Map<unknown, { work: JobHandlers; worker: Scheduler<JobHandlers> }>();
+    let turn = 0;
     let stop = (): void => {};
     const connection = connectionTo(store, empty, (method) => {
       if (WRITES.includes(method)) onWrite(method);
@@ -143,19 +146,23 @@ export function onStore(storeAt: StoreAt): Deploy {
     const runWorker = async (): Promise<number> => {
       await internalOf(empty).open();
       const work = load();
-      if (last?.work !== work)
-        last = { work, worker: createScheduler({ store: connection, work, onEvent }) };
-      const { worker } = last;
+      const name = workers[turn % workers.length];
+      const own = name === null ? undefined : known.get(name);
+      const worker =
+        own?.work === work ? own.worker : createScheduler({ store: connection, work, onEvent });
+      known.set(name, { work, worker });
       // The promises of the stop are made here, so that they are none of the handler's.
       const stopped = new Promise<void>((resolve) => {
         stop = resolve;
       }).then(() => worker.stop({ drainSeconds: 0 }));
-      const { nextDueAt } = await worker.runDue();
+      const { nextDueAt, count } = await worker.runDue();
+      if (count > 0) turn += 1;
       if (!ending && !isPaused) return nextDueAt?.getTime() ?? Infinity;
       if (ending) await stopped;
       if (ending === "loss") await expireLeases();
       if (isPaused) await calls.resumeWork("parent");
-      [ending, isPaused, last] = [undefined, false, undefined];
+      [ending, isPaused] = [undefined, false];
+      known.delete(name);
       return now;
     };
     const expireLeases = async (): Promise<void> => {
@@ -221,7 +228,7 @@ function workOf(program: Program, { effect, got, guard }: Effects, host: Host) {
   let lastEnd: { readonly at?: number; readonly error?: string } = {};
   let resumptions = 0;
   const globals = { setImmediate, setTimeout, PermanentError, ChildFailedError, Unlisted, guard };
-  const source = `return async ({ step, receive, children }, at, got, effect) => {\n${sourceOf(program)}\n};`;
+  const source = `return async ({ step, receive, children, patched }, at, got, effect) => {\n${sourceOf(program)}\n};`;
   const body = compileFunction(source, Object.keys(globals))(...Object.values(globals));
   // A process knows a handler by its function, so a new function stands for a new process.
   const newHandler =

@@ -1,5 +1,6 @@
 import * as fc from "fast-check";
-import { describe, it } from "vitest";
+import { describe, it, onTestFinished } from "vitest";
+import { keeping } from "../../../src/handlers/steps/kept.ts";
 import { isBun } from "../../support/runtime.ts";
 import { type Deploy, type Execution, execute } from "./execute.ts";
 import { type AllowedHistory, allowedHistories, type History, type Run } from "./oracle.ts";
@@ -29,6 +30,9 @@ export function handlerLaw(
   const timeout = 120_000 + numRuns * 1_000;
   const check = async (arbitrary: fc.Arbitrary<Program>, runs: number): Promise<void> => {
     const deploy = newDeploy();
+    const { minCalls } = keeping;
+    keeping.minCalls = 0;
+    onTestFinished(() => void Object.assign(keeping, { minCalls }));
     const supported = isBun ? arbitrary.filter(awaitsOnlyCalls) : arbitrary;
     const property = fc.property(supported.map(printable), async ({ program }) => {
       const allowed = allowedHistories(program);
@@ -79,6 +83,7 @@ const STOPPED_IN_PLAIN_AWAIT: Program = {
   earlierJob: "waited",
   allowanceEndsAfter: null,
   changesProcess: false,
+  workers: [0],
 };
 
 const STOPPED_IN_RACE: Program = {

@@ -258,6 +258,7 @@ function runStatement(world: World, node: Statement, scope: Scope, next: Next): 
   }
   if (node.kind === "again") runAgain(world, node, scope, push);
   if (node.kind === "pause") next();
+  if (node.kind === "patched" && scope.lostAt?.() === undefined) next();
   if (node.kind === "loop") {
     const round = (index: number, after: Next): void =>
       runBlock(world, node.body, { ...scope, key: `${scope.key}.${index}` }, after);

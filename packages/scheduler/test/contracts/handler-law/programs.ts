@@ -18,6 +18,8 @@ export interface Program {
   readonly allowanceEndsAfter: number | null;
   /** Whether each later worker is a new process. */
   readonly changesProcess: boolean;
+  /** The workers that take turns, each with the handlers that it has kept. Null is a new one. */
+  readonly workers: readonly (number | null)[];
 }
 
 export interface Interruption {
@@ -32,6 +34,8 @@ export type Statement =
   /** With a `guard`, it has a `catch` and a `finally` block, which only record that they ran. */
   | { readonly kind: "await"; readonly value: Expression; readonly guard?: { name: string } | null }
   | { readonly kind: "pause"; readonly pause: Pause }
+  /** No deploy has added it, so it must be true. */
+  | { readonly kind: "patched"; readonly name: string }
   | { readonly kind: "loop"; readonly body: Block }
   | { readonly kind: "try"; readonly body: Block; readonly type: Caught; readonly fallback: Block }
   | { readonly kind: "finally"; readonly body: Block; readonly cleanup: Block }
@@ -232,7 +236,11 @@ const recovery = fc.record({
 });
 
 function block(depth: number, maxLength: number): fc.Arbitrary<Block> {
-  const simple = oneOf<Statement>([5, awaited(call)], [1, fc.record({ kind: is("pause"), pause })]);
+  const simple = oneOf<Statement>(
+    [10, awaited(call)],
+    [2, fc.record({ kind: is("pause"), pause })],
+    [1, is({ kind: "patched", name: "p" })],
+  );
   if (depth === 0) return listOf(simple, 1, maxLength);
   const body = block(depth - 1, 2);
   const branch = fc.record({ kind: is("branch"), body: block(depth - 1, depth === 1 ? 3 : 2) });
@@ -256,7 +264,8 @@ const circumstances = {
   interruptions: is([]),
   earlierJob: fc.constantFrom(null, "waited" as const, "usedUpAllowance" as const),
   allowanceEndsAfter: fc.option(fc.nat(3), { freq: 2 }),
-  changesProcess: fc.boolean(),
+  changesProcess: oneOf([3, is(false)], [1, is(true)]),
+  workers: listOf(oneOf<number | null>([6, fc.nat(2)], [1, is(null)]), 1, 7),
 };
 
 /** Handlers of every form, with a worker that is always free. */

@@ -39,6 +39,10 @@ function statement(node: Statement, loops: number): string[] {
       ];
     case "pause":
       return [`await ${node.pause};`];
+    case "patched": {
+      const call = `patched("${node.name}"${options(loops > 0 && `key: ${labelIn("", loops)}`)})`;
+      return [`if (!(await ${call})) seen.push("not patched");`];
+    }
     case "loop":
       return [`for (const i${loops} of [0, 1]) {`, ...indent(block(node.body, loops + 1)), "}"];
     case "try":

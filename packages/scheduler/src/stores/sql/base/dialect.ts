@@ -32,11 +32,8 @@ export interface SqlDialect extends Dialect {
    * within one statement.
    */
   readonly address: string;
-  /**
-   * An SQL expression: a number that differs for each write of the `job_data` row `d`, and does not
-   * need its value. Absent if the database keeps no version of a row.
-   */
-  readonly entryStamp?: string;
+  /** The value for `seq` with which an updated `job_data` row follows all others. */
+  readonly nextSeq: string;
   /** A `collate` clause that makes a string compare by bytes, whatever the default collation. */
   readonly bytewise: string;
   /**

@@ -1,0 +1,122 @@
+// What a scheduler keeps of the Jobs that it has run and that will run again: the journal, and the
+// pending handler. Dropping an entry is always safe: the journal is then read again, and replayed.
+
+import { getHeapStatistics } from "node:v8";
+import { budgetOf } from "@mesh/jobs/internal";
+import { realTimers } from "../../model/real-timers.ts";
+import { keyText } from "../../model/records.ts";
+import { type Execution, stateOf } from "../execution/execution.ts";
+import type { StoredJournal } from "./stored-journal.ts";
+
+/** A journal that costs little more to read than a cache entry does to keep. */
+const MIN_BYTES = 4 * 1024;
+/** The cache's share of the heap's limit, and the most that it takes of a large heap. */
+const BOUND = { share: 0.25, maxBytes: 512 * 2 ** 20 };
+/**
+ * A handler can hold more than its journal shows. So once this share of the heap's limit is in use,
+ * a new entry drops two old ones, and the cache shrinks.
+ */
+const PRESSURE = { share: 0.5, dropped: 2 };
+/** After a longer wait, a replay costs little in comparison. */
+const MAX_IDLE_MS = 600_000;
+
+/** A pending handler. */
+export interface KeptHandler {
+  /** Its estimated size in memory. */
+  readonly bytes: number;
+  /**
+   * Reads what is new for it. Resolves to the function that continues it in this execution, or to
+   * undefined if the Job must be replayed.
+   */
+  prepare(execution: Execution): Promise<(() => void) | undefined>;
+}
+
+interface CachedJob {
+  readonly epoch: string;
+  readonly journal: StoredJournal;
+  readonly handler: KeptHandler | undefined;
+}
+
+const caches = /* @__PURE__ */ new WeakMap<Execution["runtime"], JobCache<CachedJob>>();
+
+export function cacheJob(
+  execution: Execution,
+  journal: StoredJournal,
+  handler?: KeptHandler,
+): void {
+  if (journal.bytes < MIN_BYTES && handler === undefined) return;
+  journal.hasQuoted ||= execution.hasQuoted;
+  const cache = caches.get(execution.runtime) ?? jobCache<CachedJob>();
+  caches.set(execution.runtime, cache);
+  const job = { epoch: epochOf(execution), journal, handler };
+  cache.set(keyText(execution.record), job, journal.bytes + (handler?.bytes ?? 0));
+}
+
+export const keptHandlerOf = (execution: Execution): KeptHandler | undefined =>
+  cachedJob(execution)?.handler;
+
+/** Removes the Job from the cache, so that no two executions share its journal. */
+export function takeJournal(execution: Execution): StoredJournal | undefined {
+  const journal = cachedJob(execution)?.journal;
+  caches.get(execution.runtime)?.delete(keyText(execution.record));
+  return journal;
+}
+
+function cachedJob(execution: Execution): CachedJob | undefined {
+  const job = caches.get(execution.runtime)?.get(keyText(execution.record));
+  return job?.journal.unconfirmed === 0 && job.epoch === epochOf(execution) ? job : undefined;
+}
+
+/**
+ * Changes whenever known rows may have gone: for another Job with the id, at a manual retry, and
+ * with a lost attempt, which a failover that has lost rows leaves behind.
+ */
+function epochOf(execution: Execution): string {
+  const [{ createdAt, facts }, state] = [execution.record, stateOf(execution)];
+  const lost = state.tasks.findLast(({ failureReason }) => failureReason === "nodeLost");
+  return `${createdAt} ${facts} ${budgetOf(state)} ${lost?.restartCount}`;
+}
+
+export interface JobCache<Value> {
+  get(key: string): Value | undefined;
+  delete(key: string): void;
+  /** Adds an entry of this estimated size, and drops the oldest others beyond the bound. */
+  set(key: string, value: Value, bytes: number): void;
+}
+
+/** The bytes that the heap may have, and that the heap and its buffers have. */
+export type ReadMemory = () => { readonly limit: number; readonly used: number };
+
+function readMemory(): ReturnType<ReadMemory> {
+  const { heap_size_limit: limit, used_heap_size, external_memory } = getHeapStatistics();
+  return { limit, used: used_heap_size + external_memory };
+}
+
+export function jobCache<Value>(memory: ReadMemory = readMemory): JobCache<Value> {
+  type Slot = { readonly value: Value; readonly bytes: number; readonly timer: NodeJS.Timeout };
+  const slots = new Map<string, Slot>();
+  let total = 0;
+  const drop = (key: string): void => {
+    realTimers.clearTimeout(slots.get(key)?.timer);
+    total -= slots.get(key)?.bytes ?? 0;
+    slots.delete(key);
+  };
+  return {
+    get: (key) => slots.get(key)?.value,
+    delete: drop,
+    set(key, value, bytes) {
+      drop(key);
+      const { limit, used } = memory();
+      const maxBytes = Math.min(limit * BOUND.share, BOUND.maxBytes);
+      if (bytes > maxBytes) return;
+      const maxCount = slots.size - (used > limit * PRESSURE.share ? PRESSURE.dropped : 0);
+      for (const oldest of slots.keys()) {
+        if (total + bytes <= maxBytes && slots.size <= maxCount) break;
+        drop(oldest);
+      }
+      const timer = realTimers.setTimeout(drop, MAX_IDLE_MS, key).unref();
+      slots.set(key, { value, bytes, timer });
+      total += bytes;
+    },
+  };
+}

@@ -1,0 +1,64 @@
+// Implements `patched`. Only true is stored. False follows from what the Job has stored beyond that
+// point, so the first replay after a deploy writes nothing for the turns that are past.
+
+import { mapOf, quote } from "@mesh/input";
+import type { PatchOptions } from "../../model/handler-context.ts";
+import { operationName } from "../../model/journal-entries.ts";
+import { anyValue, check } from "../../validation/input.ts";
+import { asPermanent } from "../execution/errors.ts";
+import { stateOf } from "../execution/execution.ts";
+import { NOT_WATCHED } from "./loop.ts";
+import { checkName, type Operation, type Ready } from "./operation.ts";
+import type { StepsState } from "./state.ts";
+import { someUnissued } from "./unissued.ts";
+
+const optionsShape = /* @__PURE__ */ mapOf({}, { key: anyValue });
+
+export function patchOperation(
+  state: StepsState,
+  name: string,
+  options: PatchOptions = {},
+): Operation {
+  checkName("call of patched", name, options);
+  const { key } = options;
+  const stored = operationName("patch", name, key);
+  const { loop } = state;
+  const [last, lastReplayed] = [loop.last?.position?.order ?? 0, loop.lastReplayed];
+  return {
+    kind: "patch",
+    name,
+    key,
+    stored,
+    mayWait: false,
+    async open(journal) {
+      const entry = journal.get(stored);
+      if (entry) return { position: entry.position, read: () => true };
+      const checkOptions = (): void => check(options, optionsShape, "invalid options");
+      await asPermanent(`patched ${quote(name)}`, checkOptions);
+      if (wasPassed(state, last, lastReplayed))
+        return { position: { order: last }, read: () => false };
+      journal.admit(stored);
+      const run: Ready["run"] = async ({ end }) => {
+        await journal.save(stored, JSON.stringify({ value: true }), { position: end() });
+        return true;
+      };
+      return { run };
+    },
+  };
+}
+
+/**
+ * Whether an earlier execution has gone on after the outcome `last`, which has led to this call. A
+ * later outcome does not prove that, because its step may have run in parallel.
+ */
+function wasPassed(
+  { execution, outcomes, loop }: StepsState,
+  last: number,
+  lastReplayed = last,
+): boolean {
+  const hasWaitedSince =
+    last <= loop.reportedUpTo && stateOf(execution).job.snooze?.reason !== NOT_WATCHED;
+  if (last < outcomes.storedAfter || hasWaitedSince) return true;
+  // A new outcome since `lastReplayed` may be that of a step which the same deploy has added.
+  return someUnissued(outcomes.unissued, ({ after }) => after >= lastReplayed);
+}
