@@ -159,7 +159,11 @@ it("a wrong call raises an error with a hint, and writes nothing", async () => {
     [`send('done', 'approval', null, '{"namespace": "eu"}')`, "P0002", /no Job done in eu/],
     ["send('done', 'approval')", "55000", /the Job has finished/],
     ["send('done', '')", "22023", /name must be a string/],
-    [`send('done', 'a', null, '{"id": "x"}')`, "22023", /Use one of namespace, idempotencyKey/],
+    [
+      `send('done', 'a', null, '{"id": "x"}')`,
+      "22023",
+      /Use one of namespace, key, idempotencyKey/,
+    ],
     [
       "send(mesh.enqueue('mail'), 'a', (repeat('[', 8000) || repeat(']', 8000))::jsonb)",
       "54000",

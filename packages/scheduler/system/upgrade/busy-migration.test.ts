@@ -101,6 +101,24 @@ describe.each(["e67ec33", "9348852"])("a large store of %s", (release) => {
   });
 });
 
+it("a store with few Jobs and many steps accepts steps while they are indexed", async () => {
+  const { newPool, rows, holdSnapshot, waitForBuild } = await largeStore("0.6.0");
+  const addSteps = (first: number, last: number): string => `insert into mesh.job_data
+    select 'default', 'long', 0, 'step', n, rpad('', 1500), 0
+    from generate_series(${first}, ${last}) n`;
+  await rows(`delete from mesh.jobs; ${addSteps(1, COPIES)}`);
+  await rows("vacuum full mesh.jobs");
+  const endSnapshot = await holdSnapshot();
+  const migrated = migrate(newPool(), QUIET);
+  await waitForBuild();
+  await rows(`begin; set local lock_timeout = 1; ${addSteps(0, 0)}; commit`);
+  await endSnapshot();
+  await migrated;
+  const built = `select from pg_index
+    where indrelid = 'mesh.job_data'::regclass and indisvalid and not indisprimary`;
+  expect(await rows(built)).toHaveLength(2);
+});
+
 it.each([
   ["migrate", "pg_cancel_backend", (pool: pg.Pool) => migrate(pool, QUIET)],
   ["migrationSql", "pg_terminate_backend", (pool: pg.Pool) => pool.query(migrationSql())],
