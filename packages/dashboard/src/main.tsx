@@ -140,7 +140,14 @@ function View({ route, about }: { readonly route: Router; readonly about: About 
         about={about}
       />
     ) : (
-      <JobView namespace={namespace} id={name} about={about} />
+      <JobView
+        key={route.path}
+        namespace={namespace}
+        id={name}
+        about={about}
+        params={params}
+        pushParams={pushParams}
+      />
     );
   }
   if (view === "" || view === "schedules") {

@@ -37,6 +37,8 @@ it.each([
   await old.close();
   const next = await deploy();
   onTestFinished(() => next.close());
-  const { status } = await next.get<Scheduler>(SCHEDULER).waitFor(id);
+  const scheduler = next.get<Scheduler>(SCHEDULER);
+  const { status } = await scheduler.waitFor(id);
+  expect(await scheduler.job(id, { steps: false })).not.toHaveProperty("steps");
   expect([status, seen]).toEqual(["succeeded", ["stopping", "snoozed", "shipped"]]);
 });

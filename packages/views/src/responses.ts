@@ -253,10 +253,13 @@ export interface StepRow {
   readonly at: At;
   /** Absent for a `receive` that timed out. */
   readonly result?: unknown;
+  /** Set if `undo` has taken the call out of the journal, so that a retry makes it again. */
+  readonly status?: "undone" | "forgotten" | undefined;
 }
 
 /** A wait that a Job has begun: for children, a message, or the time of a step or its retry. */
-export interface WaitRow extends Pick<StepRow, "kind" | "label"> {
+export interface WaitRow extends Pick<StepRow, "label"> {
+  readonly kind: Exclude<StepRow["kind"], "patch">;
   readonly since: At;
   /** The timeout of a message, or the time of a step. */
   readonly until?: At | undefined;
@@ -269,6 +272,28 @@ export interface WaitRow extends Pick<StepRow, "kind" | "label"> {
   readonly count?: number | undefined;
   /** Whether the Job is suspended for it now. Of several delayed steps, only the next one is. */
   readonly isCurrent: boolean;
+}
+
+/** The most steps, and the most failed steps, that `GET queue/jobs/ID` returns. */
+export const STEPS_PER_PAGE = 50;
+
+/** A page of a longer list. */
+export interface PageRange {
+  /** The number of its first item, from 1. */
+  readonly first: number;
+  readonly total: number;
+}
+
+/** A step that has failed at least once, with its latest error. */
+export interface FailedStepRow extends Pick<StepRow, "label" | "at"> {
+  readonly message: string;
+  /** How many of the Job's `steps` were stored before that error. */
+  readonly stepsBefore: number;
+}
+
+/** Which of a long Job's steps a response has. */
+export interface StepPaging extends PageRange {
+  readonly failed: PageRange & { readonly items: readonly FailedStepRow[] };
 }
 
 /** `GET jobs/ID` */
@@ -300,7 +325,7 @@ export type RetryDoubt =
   /** The handler read the error with this sequence number, which 0.5.0 did not store. */
   | { readonly kind: "missingError"; readonly order: number };
 
-/** `GET queue/jobs/ID` */
+/** `GET queue/jobs/ID?step=…&failed=…` */
 export interface QueueJobPage extends JobPage {
   readonly result?: unknown;
   /** Why the result could not be stored. */
@@ -311,6 +336,10 @@ export interface QueueJobPage extends JobPage {
   readonly steps: readonly StepRow[];
   /** Oldest first. */
   readonly waits: readonly WaitRow[];
+  /** Set if `steps` is one page of the Job's steps, and `waits` has only the waits among them. */
+  readonly paging?: StepPaging | undefined;
+  /** How many children it has created, including deleted ones; absent if there are none. */
+  readonly createdChildren?: number | undefined;
   /** The messages that its handler has not received, oldest first; absent if there are none. */
   readonly unreadMessages?:
     | readonly { readonly name: string; readonly key?: string; readonly sentAt: At }[]

@@ -4,16 +4,18 @@ import { ExactTime } from "../components/kit.tsx";
 import { readable } from "../format/times.ts";
 import { describeWait } from "../format/waits.ts";
 
-/** A handler with a loop can have a thousand waits. */
+/** A page of steps can have 200 waits. */
 const WAITS_SHOWN = 20;
 
 /** Why a Job began, what it has waited for, and why it ended. */
 export function History(props: {
   readonly why: readonly string[];
   readonly waits: readonly WaitRow[];
+  /** Whether these are only the waits among one page of steps. */
+  readonly isPart: boolean;
   readonly hasEnded: boolean;
 }) {
-  const { why, waits, hasEnded } = props;
+  const { why, waits, isPart, hasEnded } = props;
   const [isExpanded, setExpanded] = useState(false);
   if (why.length + waits.length === 0) return null;
   const now = Date.now();
@@ -28,6 +30,7 @@ export function History(props: {
       <h2>History</h2>
       <ol class="card job-items job-history">
         {beginning}
+        {isPart && <li class="quiet">Only the waits among the shown steps are listed.</li>}
         {hidden > 0 && (
           <li>
             <button type="button" class="plain" onClick={() => setExpanded(true)}>

@@ -1,6 +1,6 @@
-import { formatCount, type QueueJobPage } from "@mesh/views";
+import { formatCount } from "@mesh/views";
 import { useState } from "preact/hooks";
-import { ExactTime, ProgressBar } from "../components/kit.tsx";
+import { ProgressBar } from "../components/kit.tsx";
 
 /** Laying out a megabyte of text takes seconds on a phone. */
 const CHARACTERS_SHOWN = 10_000;
@@ -34,39 +34,4 @@ export function Progress({ value }: { readonly value: unknown }) {
       {Object.keys(rest).length > 0 && <Json value={rest} />}
     </div>
   );
-}
-
-export const Steps = ({ steps, waits }: Pick<QueueJobPage, "steps" | "waits">) => (
-  <ol class="card job-items">
-    {steps.map(({ name, kind, label, at, result }) => (
-      <li key={name}>
-        <div class="attempt-head">
-          <strong class="step-done" aria-hidden="true">
-            {kind === "message" && result === undefined ? "–" : "✓"}
-          </strong>
-          <span>
-            {label}{" "}
-            {kind === "message" && (
-              <span class="quiet">{result === undefined ? "timed out" : "message received"}</span>
-            )}
-            {kind === "step" && <span class="quiet">{triesBefore(label, waits)}</span>}
-          </span>
-          <ExactTime at={at} />
-        </div>
-        {result !== undefined && (
-          <details>
-            <summary>{kind === "message" ? "Message" : "Step result"}</summary>
-            <Json value={result} />
-          </details>
-        )}
-      </li>
-    ))}
-  </ol>
-);
-
-/** How often a completed step had failed; empty if it never had. */
-function triesBefore(step: string, waits: QueueJobPage["waits"]): string {
-  const last = waits.findLast(({ label, failedTry }) => failedTry && label === step)?.failedTry;
-  if (last === undefined) return "";
-  return `after ${formatCount(last.number)} failed ${last.number === 1 ? "try" : "tries"}`;
 }

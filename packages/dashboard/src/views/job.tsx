@@ -5,7 +5,6 @@ import {
   type JobLink,
   type JobPage,
   type QueueJobPage,
-  type WaitRow,
 } from "@mesh/views";
 import type { ComponentChildren } from "preact";
 import { useRef } from "preact/hooks";
@@ -21,6 +20,7 @@ import {
   runAgain,
 } from "../api/job-actions.ts";
 import { jobPath, to } from "../api/links.ts";
+import { type Router, withParam } from "../api/route.ts";
 import {
   ActionButton,
   ExactTime,
@@ -38,8 +38,9 @@ import { Attempts } from "../jobs/attempts.tsx";
 import { History } from "../jobs/history.tsx";
 import { Logs, Output } from "../jobs/output.tsx";
 import { keyOf } from "../jobs/read-page.ts";
+import { FailedSteps, type ShowPage, Steps } from "../jobs/steps.tsx";
 import { UnreadMessages, UnreadPill } from "../jobs/unread-messages.tsx";
-import { Json, Progress, Steps } from "../jobs/values.tsx";
+import { Json, Progress } from "../jobs/values.tsx";
 
 /** A fleet server sends only the fields of `JobPage`. */
 type Job = JobPage & Partial<QueueJobPage>;
@@ -56,10 +57,15 @@ export function JobView(props: {
   readonly namespace: string;
   readonly id: string;
   readonly about: About;
+  readonly params: URLSearchParams;
+  readonly pushParams: Router["pushParams"];
 }) {
-  const { namespace, id, about } = props;
+  const { namespace, id, about, params, pushParams } = props;
   const path = `${about.hasQueue ? "queue/" : ""}${jobPath({ namespace, id })}`;
-  const { value: job, error } = useData<Job>(path, {
+  const pages = new URLSearchParams([...params].filter(([name]) => /^(step|failed)$/.test(name)));
+  const showPage: ShowPage = (list, first) => pushParams(withParam(params, list, `${first ?? ""}`));
+  const { value: job, error } = useData<Job>(pages.size > 0 ? `${path}&${pages}` : path, {
+    keepsValue: true,
     pollWhile: (one) =>
       one.status === "running" || one.children?.some(({ status }) => status === "running") === true,
   });
@@ -89,7 +95,7 @@ export function JobView(props: {
         </header>
       )}
       <RefusalNotes subject="This Job" refusals={job?.refusals} />
-      {job ? <Details job={job} about={about} /> : <Loading />}
+      {job ? <Details job={job} about={about} showPage={showPage} /> : <Loading />}
     </div>
   );
 }
@@ -149,11 +155,9 @@ const Section = (props: { readonly name: string; readonly children: ComponentChi
   </section>
 );
 
-export function Details({ job, about }: Props) {
+export function Details({ job, about, showPage }: Props & { readonly showPage: ShowPage }) {
   const { input, result, resultError, progress, wait } = job;
   const { logs = [], droppedLogs = 0, after = [], dependents } = job;
-  // The step that creates children is complete long before they are.
-  const steps = job.steps?.filter(({ kind }) => kind !== "children") ?? [];
   return (
     <>
       <Facts job={job} about={about} />
@@ -172,7 +176,13 @@ export function Details({ job, about }: Props) {
           <Attempts job={job} about={about} />
           {logs.length > 0 && <Logs logs={logs} droppedLogs={droppedLogs} />}
           {about.parts.includes("output") && <Output attempts={job.list} />}
-          <History why={job.why} waits={job.waits ?? []} hasEnded={!isUnfinished(job)} />
+          <History
+            why={job.why}
+            waits={job.waits ?? []}
+            isPart={job.paging !== undefined}
+            hasEnded={!isUnfinished(job)}
+          />
+          {job.paging && <FailedSteps failed={job.paging.failed} showPage={showPage} />}
         </div>
         <div>
           {input !== undefined && (
@@ -190,11 +200,7 @@ export function Details({ job, about }: Props) {
               <p class="card bad">Not stored: {resultError}</p>
             </Section>
           )}
-          {steps.length > 0 && (
-            <Section name="Completed steps">
-              <Steps steps={steps} waits={job.waits ?? []} />
-            </Section>
-          )}
+          <Steps job={job} showPage={showPage} />
           {after.length > 0 && (
             <Section name="Depends on">
               <JobLinks jobs={after} />
@@ -254,9 +260,8 @@ const STATUS_ORDER = ["failed", "running", "pending", "succeeded", "cancelled"];
 function Children(props: { readonly job: Job; readonly counts: NonNullable<Job["children"]> }) {
   const filter = { namespace: props.job.namespace, parent: props.job.id };
   const counts = STATUS_ORDER.flatMap((one) => props.counts.filter(({ status }) => status === one));
-  const sum = (some: readonly Pick<WaitRow, "count">[]) =>
-    some.reduce((total, { count = 0 }) => total + count, 0);
-  const total = Math.max(sum(counts), sum(props.job.waits ?? []));
+  const sum = (some: typeof counts) => some.reduce((total, { count }) => total + count, 0);
+  const total = Math.max(sum(counts), props.job.createdChildren ?? 0);
   const countWith = (status: string): number => sum(counts.filter((one) => one.status === status));
   const deleted = total - sum(counts);
   const children = (count: number) => `${formatCount(count)} ${count === 1 ? "child" : "children"}`;

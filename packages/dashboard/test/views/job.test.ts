@@ -26,7 +26,7 @@ function pageOf(fields: Partial<QueueJobPage>): string {
     after: [],
     ...fields,
   };
-  return render(h(Header, { job, about })) + render(h(Details, { job, about }));
+  return render(h(Header, { job, about })) + render(h(Details, { job, about, showPage() {} }));
 }
 
 const inHeader = (page: string, tag: string, attribute?: string): readonly string[] =>
@@ -77,4 +77,18 @@ it("a Job that waits for a delayed step names the step, and offers only Cancel",
   expect(inHeader(page, "span", 'class="pill')).toEqual(["waiting"]);
   expect(inHeader(page, "button")).toEqual(["Cancel"]);
   expect(textOf(regionOf(page, "Why it waits"))).toContain('to run the step "remind".');
+});
+
+it("a patch says whether it applies, and an undone step says so", () => {
+  const call = { name: "audit", label: "audit", at: AT };
+  const page = pageOf({
+    steps: [
+      { ...call, kind: "patch", result: false },
+      { ...call, kind: "patch", result: true },
+      { ...call, kind: "step", status: "undone" },
+    ],
+  });
+  const text = textOf(regionOf(page, "Completed steps"));
+  expect(text).toMatch(/audit patch skipped.*audit patch applied.*audit undone/);
+  expect(text).not.toContain("Step result");
 });

@@ -10,8 +10,9 @@ import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/record
 import { decodeOutcome } from "../model/values.ts";
 import { mapPaced, type Paced, runPaced } from "../runtime/pacing.ts";
 import { loadableBatches } from "../stores/batches.ts";
+import { areAllValues, type ListedValue } from "../stores/job-data.ts";
 import type { InternalStore } from "../stores/store.ts";
-import { largeStepReader } from "./large-steps.ts";
+import type { JournalSummary, Summaries } from "./journal-summary.ts";
 
 /** What a Job's row holds. */
 export interface Data {
@@ -40,34 +41,33 @@ const BATCH = 500;
 /**
  * Returns a function that reads the hidden values outside the rows of Jobs, one generation at a
  * time, so that the statements do not grow with a list. `isWhole` adds those that only a log or a
- * result can repeat.
+ * result can repeat. A caller with one Job passes its `summary`, if it has just read that.
  */
 export function secretReader(
   store: InternalStore,
   rules: FieldRules,
-): (records: readonly JobRecord[], isWhole: boolean) => Promise<Map<JobRecord, readonly string[]>> {
-  const findSecrets = (value: unknown) => runPaced(secretsIn(rules, value));
-  const largeSecretsOf = largeStepReader(store, findSecrets);
-  return async (records, isWhole) => {
+  summaries: Summaries,
+): (
+  records: readonly JobRecord[],
+  isWhole: boolean,
+  summary?: JournalSummary,
+) => Promise<Map<JobRecord, readonly string[]>> {
+  return async (records, isWhole, summary) => {
     const holders = new Map<string, Holder>();
     const read = async (jobs: readonly JobRecord[], isShown: boolean): Promise<JobKey[]> => {
       if (jobs.length === 0) return [];
-      const values = Map.groupBy(await store.jobData.values(jobs), keyText);
-      const valuesOf = (job: JobKey) => values.get(keyText(job)) ?? [];
+      const summarize = (job: JobRecord) =>
+        (isShown && summary) || summaries[isShown && isWhole ? "current" : "asOf"](job);
+      const journals = await readJournals(store, rules, jobs, { has: summaries.has, summarize });
       const parents = jobs.filter(
-        (job) =>
-          valuesOf(job).some(({ value }) => value?.startsWith('{"value":{"call":')) &&
-          ((isShown && isWhole) || !namesEachChild(job)),
+        (job) => journals.get(job)?.hasChildren && ((isShown && isWhole) || !namesEachChild(job)),
       );
       const failed = parents.length === 0 ? [] : await store.jobData.failedChildren(parents);
       const children = Map.groupBy(failed, ({ namespace, parentId: id }) =>
         keyText({ namespace, id }),
       );
-      const all = await mapPaced(jobs, async (job) => {
-        const inSteps = await mapPaced(valuesOf(job), ({ name, value }) =>
-          findSecrets(asField(name, decodeOutcome(value ?? undefined).value)),
-        );
-        const secrets = inSteps.flat().concat(await largeSecretsOf(job, valuesOf(job)));
+      const all = await mapPaced(jobs, (job) => {
+        const secrets = journals.get(job)?.secrets ?? [];
         const quoted = [...namedJobs(job), ...(children.get(keyText(job)) ?? [])];
         holders.set(keyText(job), { secrets, quoted });
         return quoted;
@@ -102,6 +102,45 @@ export function secretReader(
     };
     return new Map(await mapPaced(records, (job) => [job, secretsOf(job)] as const));
   };
+}
+
+/** What the steps and the progress of a Job mean for its mask. */
+interface Journal {
+  readonly secrets: readonly string[];
+  readonly hasChildren: boolean;
+}
+
+/** Short journals share one statement, and a long one is known by its summary. */
+async function readJournals(
+  { jobData }: InternalStore,
+  rules: FieldRules,
+  jobs: readonly JobRecord[],
+  source: Pick<Summaries, "has"> & {
+    summarize(job: JobRecord): JournalSummary | Promise<JournalSummary>;
+  },
+): Promise<ReadonlyMap<JobRecord, Journal>> {
+  const secretsOf = ({ name, value }: Pick<ListedValue, "name" | "value">) =>
+    runPaced(secretsIn(rules, asField(name, decodeOutcome(value ?? undefined).value)));
+  const journals = new Map<JobRecord, Journal>();
+  const unknown = jobs.filter((job) => !source.has(job));
+  const values = Map.groupBy(unknown.length > 0 ? await jobData.values(unknown) : [], keyText);
+  for (const job of unknown) {
+    const own = values.get(keyText(job)) ?? [];
+    if (!areAllValues(own)) continue;
+    const hasChildren = own.some(({ value }) => value?.startsWith('{"value":{"call":'));
+    journals.set(job, { secrets: (await mapPaced(own, secretsOf)).flat(), hasChildren });
+  }
+  const long = jobs.filter((job) => !journals.has(job));
+  const progress = await jobData.progress(long);
+  for (const job of long) {
+    const parts = await source.summarize(job);
+    const inProgress = await secretsOf({ name: "", value: progress.get(keyText(job)) ?? null });
+    journals.set(job, {
+      secrets: parts.flatMap(({ secrets }) => secrets).concat(inProgress),
+      hasChildren: parts.some(({ createdChildren }) => createdChildren > 0),
+    });
+  }
+  return journals;
 }
 
 const messagesOf = (job: JobRecord): readonly string[] =>

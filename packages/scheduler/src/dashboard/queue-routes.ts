@@ -21,7 +21,7 @@ import { RANGES } from "../model/tally.ts";
 import { readSeries } from "../monitor/activity.ts";
 import { formatPrometheus, readGauges } from "../monitor/gauges.ts";
 import { readOverview } from "../monitor/overview.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { JournalQuery, Runtime } from "../runtime/context.ts";
 import { anyValue, check, namespaceOf, workName } from "../validation/input.ts";
 import { checkPauseEnd, optionalInstantOf } from "../validation/instants.ts";
 import { MAX_ERRORS_READ, readFailureGroups, readJobList, readTotals } from "./list-page.ts";
@@ -64,6 +64,14 @@ const filterOf = (query: Query): DashboardFilter =>
 const maxJobsOf = ({ maxJobs = `${MAX_ERRORS_READ}` }: Query): number =>
   parseCount("maxJobs", maxJobs, MAX_ERRORS_READ);
 
+/** Any number beyond a Job's last step gives its newest page. */
+const MAX_STEP_NUMBER = 1_000_000;
+
+const journalQueryOf = ({ step, failed }: Query): JournalQuery => ({
+  step: step === undefined ? undefined : parseCount("step", step, MAX_STEP_NUMBER),
+  failed: failed === undefined ? undefined : parseCount("failed", failed, MAX_STEP_NUMBER),
+});
+
 function listRoute(
   path: RegExp,
   parameters: readonly string[],
@@ -79,6 +87,7 @@ function listRoute(
 
 const NAMESPACE = ["namespace"];
 const SCOPE = ["namespace", "group"];
+const JOB_PAGE = ["namespace", "step", "failed"];
 const BULK = [...FILTERS_OF_ROUTE.jobs, "cursor", "dryRun", "asOf"];
 
 const LIMIT_FIELDS = [
@@ -115,9 +124,9 @@ const MONITOR_ROUTES: readonly Route[] = [
       readRetryGroups(runtime, query.work, maxJobs),
     );
   }),
-  get(/^queue\/jobs\/([^/]+)$/, NAMESPACE, async ({ ready }, id, query, permission) => {
+  get(/^queue\/jobs\/([^/]+)$/, JOB_PAGE, async ({ ready }, id, query, permission) => {
     const [runtime, key] = [await ready(), { namespace: namespaceOf(query), id }];
-    const page = await readQueueJob(runtime, key);
+    const page = await readQueueJob(runtime, key, journalQueryOf(query));
     if (permission === "read") return page;
     const isFinished = isTerminalJob(page.status);
     return { ...page, refusals: isFinished ? await readRefusals(runtime, key) : {} };

@@ -8,15 +8,15 @@ import { parseInPieces } from "../jobs/stored-json.ts";
 import { storedState, type WorkState } from "../model/job-state.ts";
 import { asField } from "../model/journal-entries.ts";
 import type { JobRecord } from "../model/records.ts";
-import { isFormer } from "../model/undo-plan.ts";
 import type { Scrub } from "../model/values.ts";
 import type { Redactor } from "../runtime/context.ts";
 import { mapPaced, type Paced, runAtOnce, runPaced } from "../runtime/pacing.ts";
-import { isLargeEntry, type JobDataEntry } from "../stores/job-data.ts";
+import type { JobDataEntry } from "../stores/job-data.ts";
 import { LARGE_BYTES } from "../stores/listing.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { type Data, dataOf, secretReader } from "./job-secrets.ts";
-import { beginningOf } from "./large-steps.ts";
+import { readJournalPage } from "./journal-page.ts";
+import { type JournalSummary, journalSummaries } from "./journal-summary.ts";
 
 /** What is kept of a Job, so that its row needs no further look at its input or result. */
 interface Prepared {
@@ -32,7 +32,8 @@ interface Prepared {
 export function createRedactor(fields: readonly string[], store: InternalStore): Redactor {
   const rules = rulesOf(fields);
   const maskFor = maskFactory(rules);
-  const readSecrets = secretReader(store, rules);
+  const summaries = journalSummaries(store.jobData, rules);
+  const readSecrets = secretReader(store, rules, summaries);
   const prepared = new WeakMap<JobRecord, Prepared>();
   const originals = new WeakMap<JobRecord, JobRecord>();
   const storedOf = (record: JobRecord): JobRecord => originals.get(record) ?? record;
@@ -62,8 +63,9 @@ export function createRedactor(fields: readonly string[], store: InternalStore):
     records: readonly JobRecord[],
     quoting: readonly JobRecord[],
     isWhole: boolean,
+    summary?: JournalSummary,
   ): Promise<void> => {
-    const secrets = await readSecrets(quoting, isWhole);
+    const secrets = await readSecrets(quoting, isWhole, summary);
     for (const record of records.filter((job) => secrets.has(job) || isLarge(job)))
       await runPaced(prepareOne(record, secrets.get(record) ?? [], isWhole));
   };
@@ -106,7 +108,17 @@ export function createRedactor(fields: readonly string[], store: InternalStore):
     textOf: (record) => (text) => preparedOf(storedOf(record)).mask.text(text),
     async entries(record, entries) {
       if (entries.length > 0) await prepareAll([record], [record], true);
-      return mapPaced(entries, (entry) => runPaced(maskEntry(entry, preparedOf(record).mask)));
+      return maskEntries(entries, preparedOf(record).mask);
+    },
+    async journal(given, query) {
+      const record = storedOf(given);
+      // The summary is read afterwards, so that it has every secret that these can quote.
+      const reports = await store.jobData.read(record, "progress", "log");
+      const summary = await summaries.current(record);
+      await prepareAll([record], [record], true, summary);
+      const { mask } = preparedOf(record);
+      const page = await readJournalPage(store.jobData, record, summary, query, mask.text);
+      return { ...page, entries: await maskEntries(reports.concat(page.entries), mask) };
     },
     template(json) {
       const { input, ...template } = JSON.parse(json);
@@ -147,13 +159,15 @@ function* maskWhole(record: JobRecord, mask: Mask): Paced<JobRecord> {
   };
 }
 
+const maskEntries = (entries: readonly JobDataEntry[], mask: Mask): Promise<JobDataEntry[]> =>
+  mapPaced(entries, (entry) => runPaced(maskEntry(entry, mask)));
+
 function* maskEntry(entry: JobDataEntry, mask: Mask): Paced<JobDataEntry> {
   const stored = JSON.parse(entry.value);
-  const isCut = (entry.kind === "step" || isFormer(entry.kind)) && isLargeEntry(entry);
-  const field = asField(entry.name, isCut ? beginningOf(stored.value) : stored.value);
+  const field = asField(entry.name, stored.value);
   const [value] = Object.values((yield* mask.copy(field)) as object);
   for (const line of stored.lines ?? []) line.text = yield* mask.copy(line.text);
-  const shown = isCut ? { value } : { ...stored, tasks: maskTasks(stored.tasks, mask.text), value };
+  const shown = { ...stored, tasks: maskTasks(stored.tasks, mask.text), value };
   return { ...entry, name: mask.text(entry.name), value: JSON.stringify(shown) };
 }
 

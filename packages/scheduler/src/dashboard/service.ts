@@ -8,6 +8,7 @@ import { PLAIN } from "../inspect/job-page.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import type { Redactor, Runtime } from "../runtime/context.ts";
 import { mapPaced } from "../runtime/pacing.ts";
+import type { JobDataEntry } from "../stores/job-data.ts";
 import { REDACT_SETTING } from "../stores/settings.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { type PageHandler, pageHandler } from "./handler.ts";
@@ -87,10 +88,15 @@ function redactedRuntimes(runtime: Runtime, fields: readonly string[]): Redacted
  */
 export function redactedStore(store: InternalStore, redactor: Redactor): InternalStore {
   const { jobData, mailbox } = store;
-  const read: InternalStore["jobData"]["read"] = async (job, ...kinds) => {
-    const [stored] = await store.loadJobs([job]);
-    return stored ? redactor.entries(stored, await jobData.read(stored, ...kinds)) : [];
-  };
+  const redactEntries =
+    <Rest extends unknown[]>(
+      read: (job: JobRecord, ...rest: Rest) => Promise<readonly JobDataEntry[]>,
+    ): typeof read =>
+    async (job, ...rest) => {
+      const [stored] = await store.loadJobs([job]);
+      return stored ? redactor.entries(stored, await read(stored, ...rest)) : [];
+    };
+  const read = redactEntries(jobData.read);
   const redactAll = async (records: readonly JobRecord[]) => {
     await redactor.prepare(records, "errors");
     return records.map((record) => redactor.row(record));
@@ -129,6 +135,7 @@ export function redactedStore(store: InternalStore, redactor: Redactor): Interna
     jobData: {
       ...jobData,
       read,
+      stepsDueAt: redactEntries(jobData.stepsDueAt),
       async progress(jobs) {
         const found = new Map<string, string>();
         for (const job of jobs) {

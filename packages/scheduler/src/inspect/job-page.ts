@@ -21,10 +21,10 @@ import { scheduleLabel } from "../model/schedule.ts";
 import type { WorkSpec } from "../model/spec.ts";
 import { decodeOutcome } from "../model/values.ts";
 import { callPrefixOf, describeWaits, waitingSince, waitsOf } from "../model/waits.ts";
-import type { Runtime } from "../runtime/context.ts";
+import type { JournalQuery, Redactor, Runtime } from "../runtime/context.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { readRelations } from "./dependents.ts";
-import { callsOf, waitRowsOf } from "./step-entries.ts";
+import { awaitedStep, callsOf, waitRowsOf } from "./step-entries.ts";
 import { ownExitCode, reportsOf, summaryOf } from "./views.ts";
 import { unreadView } from "./wait-views.ts";
 import { explainJobWait, explainTurn, scheduleOfJob } from "./why-job.ts";
@@ -124,8 +124,9 @@ export async function jobPage(
   naming: Naming,
   key: JobKey,
 ): Promise<JobPage | undefined> {
-  const record = await loadWhole(runtime, key);
-  if (record === undefined) return undefined;
+  const [row] = await runtime.store.loadJobs([key]);
+  if (row === undefined) return undefined;
+  const record = (await runtime.redactor?.whole(row)) ?? row;
   const nodeHoldupOf = await readNodeHoldups(naming, [record], runtime.store.now());
   const page = { ...(await pageOfJob(runtime, naming, record)), ...nodeHoldupOf(record) };
   const turn = await explainTurn(runtime.store, record);
@@ -133,12 +134,17 @@ export async function jobPage(
 }
 
 /** A Job's details with what its handler has reported, and why it waits. */
-export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<QueueJobPage> {
-  const { store } = runtime;
-  const stored = await loadWhole(runtime, key);
-  if (stored === undefined) throw unknownJob(key);
+export async function readQueueJob(
+  runtime: Runtime,
+  key: JobKey,
+  query: JournalQuery,
+): Promise<QueueJobPage> {
+  const { store, redactor } = runtime as Runtime & { readonly redactor: Redactor };
+  const [row] = await store.loadJobs([key]);
+  if (row === undefined) throw unknownJob(key);
+  const { entries, createdChildren, paging } = await redactor.journal(row, query);
+  const stored = await redactor.whole(row);
   const [record = stored] = await asWoken(store, [stored]);
-  const entries = await store.jobData.read(record);
   const { logs = [], droppedLogs = 0 } = reportsOf(entries.filter(({ kind }) => kind === "log"));
   const progress = decodeOutcome(entries.find(({ kind }) => kind === "progress")?.value).value;
   const steps = callsOf(entries);
@@ -148,14 +154,12 @@ export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<Queue
   const wait = await explainJobWait(store, stored);
   const relationsOf = await readRelations(store, [record]);
   const waits = waitRowsOf(record, entries, store.now());
+  const current =
+    waits.findLast(({ isCurrent }) => isCurrent) ?? (paging && (await awaitedStep(store, record)));
   const page = await pageOfJob(runtime, PLAIN, record);
   return {
     ...page,
-    ...delayFieldsOf(
-      page,
-      waits.find(({ isCurrent }) => isCurrent),
-      store.now(),
-    ),
+    ...delayFieldsOf(page, current, store.now()),
     ...relationsOf(record),
     result,
     resultError,
@@ -164,13 +168,15 @@ export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<Queue
     droppedLogs,
     steps: steps.map((step) => ({ ...step, at: isoText(step.at) })),
     waits,
+    paging,
     unreadMessages: unread.unreadMessages?.map((message) => ({
       ...message,
       sentAt: message.sentAt.toISOString(),
     })),
     parentLink: parent && (await linksTo(store, key.namespace, [parent.id]))[0],
     after: await linksTo(store, key.namespace, factsOf(record).after),
-    children: steps.length > 0 ? await countChildren(store, record) : undefined,
+    createdChildren: createdChildren || undefined,
+    children: createdChildren > 0 ? await countChildren(store, record) : undefined,
     snoozes: readJob(record).job.snooze?.count || undefined,
     wait: wait && {
       ...wait,
@@ -178,14 +184,6 @@ export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<Queue
       blockedBy: await linksTo(store, key.namespace, wait.blockedBy),
     },
   };
-}
-
-async function loadWhole(
-  { store, redactor }: Runtime,
-  key: JobKey,
-): Promise<JobRecord | undefined> {
-  const [record] = await store.loadJobs([key]);
-  return record && redactor ? redactor.whole(record) : record;
 }
 
 async function countChildren(

@@ -1,7 +1,8 @@
 // Reads a Job's calls and waits from its journal, whose format is in `model/journal-entries.ts`.
 
 import type { JobWaitFor } from "@mesh/jobs";
-import type { WaitRow } from "@mesh/views";
+import { fitText } from "@mesh/jobs/internal";
+import type { StepRow, WaitRow } from "@mesh/views";
 import {
   BOOKKEEPING,
   type CallKind,
@@ -10,7 +11,9 @@ import {
   type Tries,
 } from "../model/journal-entries.ts";
 import type { JobRecord } from "../model/records.ts";
+import type { ErrorCopy, Failure, Field } from "../model/stored-failures.ts";
 import { LABEL_LENGTH, labelOf } from "../model/stored-names.ts";
+import { isFormer } from "../model/undo-plan.ts";
 import { decodeOutcome } from "../model/values.ts";
 import { isRealTime, waitingSince, waitsOf } from "../model/waits.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
@@ -18,6 +21,9 @@ import type { InternalStore } from "../stores/store.ts";
 
 const DUE = / \(due [\w-]{16}\)$/;
 const TRIES = / \(tries [\w-]{16}\)$/;
+const ERRORS = / \(error [\w-]{16}\)$/;
+/** How much of an error the list of failed steps shows. */
+const MESSAGE_BYTES = 500;
 /** What is left of a key's hash in the name of a due time, which is cut. */
 const CUT_HASH = / \(key [\w-]{0,16}(?:\)(?: \(?[a-z]*)?)?$/;
 
@@ -30,25 +36,60 @@ export interface StoredOperation {
   readonly label: string;
   readonly at: number;
   readonly result: unknown;
+  readonly status?: StepRow["status"];
 }
 
 /** The handler's own calls, oldest first. */
 export function callsOf(entries: readonly JobDataEntry[]): readonly StoredOperation[] {
   return entries
-    .filter(({ kind, name }) => kind === "step" && !BOOKKEEPING.test(name))
-    .map(({ name, at, value }): StoredOperation => {
-      const result = decodeOutcome(value).value;
-      const { kind, label } = parseName(name);
-      if (kind !== "children") return { kind, name, label, at, result };
-      const { call, count, budget } = Object(result);
-      // A plain step may have such a name too.
-      if (typeof call !== "string") return { kind: "step", name, label: name, at, result };
-      return { kind, name, label, at, result: { call, count, budget } };
-    });
+    .filter(({ kind, name }) => (kind === "step" || isFormer(kind)) && !BOOKKEEPING.test(name))
+    .map((entry) => ({
+      ...callOf(entry, decodeOutcome(entry.value).value),
+      ...(isFormer(entry.kind) && { status: entry.kind.split(" ")[0] as StepRow["status"] }),
+    }));
+}
+
+/** `result` is the entry's decoded value. */
+export function callOf({ name, at }: JobDataEntry, result: unknown): StoredOperation {
+  const { kind, label } = parseName(name);
+  if (kind !== "children") return { kind, name, label, at, result };
+  const { call, count, budget } = Object(result);
+  // A plain step may have such a name too.
+  if (typeof call !== "string") return { kind: "step", name, label: name, at, result };
+  return { kind, name, label, at, result: { call, count, budget } };
 }
 
 export const childrenCreatedBy = ({ kind, result }: StoredOperation): number =>
   kind === "children" ? Number((result as Created).count) || 0 : 0;
+
+/** A step's latest failed try, or an error that a call has thrown into the handler. */
+export interface FailedStep {
+  /** The stored name of the call. */
+  readonly step: string;
+  readonly at: number;
+  readonly message: string;
+}
+
+/** The failures that a bookkeeping entry with this decoded value records. */
+export function failuresIn({ name, at }: JobDataEntry, value: unknown): readonly FailedStep[] {
+  const { step = "", latest = [], failures }: Partial<Tries> = Object(value);
+  if (TRIES.test(name)) return latest.slice(-1).map(({ at, message }) => ({ step, at, message }));
+  if (!ERRORS.test(name) || !Array.isArray(failures)) return [];
+  return failures.map(({ stored, error }: Failure) => ({
+    step: stored,
+    at,
+    message: fitText(messageOf(error), MESSAGE_BYTES),
+  }));
+}
+
+function messageOf(error: ErrorCopy): string {
+  const fields: readonly Field[] = Array.isArray(error) && error[0] === "instance" ? error[2] : [];
+  const message = fields.find(([key]) => key === "message")?.[1] ?? error;
+  return typeof message === "string" ? message : "";
+}
+
+/** Whether an entry is a due time or the tries of a step, which `waitRowsOf` shows. */
+export const isWaitEntry = ({ name }: JobDataEntry): boolean => DUE.test(name) || TRIES.test(name);
 
 /** What a Job is suspended for at the moment. */
 interface Suspension {
@@ -89,7 +130,7 @@ export async function awaitedStep(
 ): Promise<WaitRow | undefined> {
   const now = store.now();
   if (waitingSince(job, now) === undefined || waitsOf(job, now).length > 0) return undefined;
-  const rows = waitRowsOf(job, await store.jobData.read(job, "step"), now);
+  const rows = waitRowsOf(job, await store.jobData.stepsDueAt(job, job.dueAt as number), now);
   return rows.find(({ isCurrent }) => isCurrent);
 }
 

@@ -5,10 +5,11 @@
 import { knownValueFinder } from "@mesh/input";
 import { asField, QUOTED } from "../model/journal-entries.ts";
 import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
+import { formerKindsOf } from "../model/undo-plan.ts";
 import { decodeOutcome } from "../model/values.ts";
 import { pace } from "../runtime/pacing.ts";
 import { loadableBatches } from "../stores/batches.ts";
-import type { ListedValue } from "../stores/job-data.ts";
+import { areAllValues, type ListedValue } from "../stores/job-data.ts";
 import type { WriteStore } from "../stores/store.ts";
 import { embeddedJson } from "./stored-json.ts";
 
@@ -58,8 +59,10 @@ async function dataOf(
   listed: readonly ListedValue[],
   { isResult }: Received,
 ): Promise<readonly unknown[]> {
-  const hasLarge = listed.some(({ value }) => value === null);
-  const entries = hasLarge ? await store.jobData.read(job) : listed;
+  const former = [...formerKindsOf(job, "undone"), ...formerKindsOf(job, "forgotten")];
+  const entries = areAllValues(listed)
+    ? listed
+    : await store.jobData.read(job, "progress", "step", ...former);
   const fields = entries.flatMap(({ name, value: json }) => {
     const read = (): unknown => decodeOutcome(json ?? undefined).value;
     if (QUOTED.test(name)) return read();

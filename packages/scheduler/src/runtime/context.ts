@@ -1,5 +1,6 @@
 import type { FlowLimits } from "@mesh/concurrency";
 import type { ZoneSource } from "@mesh/cron";
+import type { StepPaging } from "@mesh/views";
 import type { SchedulerEvent } from "../model/events.ts";
 import type {
   Around,
@@ -220,6 +221,20 @@ export interface Redactor {
   /** Returns a function that redacts an error of this Job. */
   textOf(record: JobRecord): Scrub;
   entries(record: JobRecord, entries: readonly JobDataEntry[]): Promise<readonly JobDataEntry[]>;
+  /** Reads a bounded part of the Job's journal, with its progress and log. */
+  journal(record: JobRecord, query: JournalQuery): Promise<JournalPage>;
   /** Takes and returns the JSON of a schedule's Job template. */
   template(json: string): string;
+}
+
+/** The numbers, from 1, of the first step and failed step to show; by default the newest page. */
+export interface JournalQuery {
+  readonly step?: number | undefined;
+  readonly failed?: number | undefined;
+}
+
+export interface JournalPage {
+  readonly entries: readonly JobDataEntry[];
+  readonly createdChildren: number;
+  readonly paging: StepPaging | undefined;
 }

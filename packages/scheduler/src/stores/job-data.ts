@@ -31,6 +31,35 @@ export interface ListedValue extends JobKey, Pick<JobDataEntry, "name" | "at"> {
   readonly value: string | null;
 }
 
+/** The most entries of one Job that are read with those of other Jobs. */
+export const MAX_LISTED_VALUES = 100;
+
+/** Whether `values` has returned all of a Job's steps whole. */
+export const areAllValues = (listed: readonly ListedValue[]): boolean =>
+  listed.length < MAX_LISTED_VALUES && listed.every(({ value }) => value !== null);
+
+/** A step, or a former one. `seq` orders the entries of a Job. */
+export interface StepEntry extends JobDataEntry {
+  readonly seq: number;
+}
+
+/**
+ * Identifies a Job's steps up to one of them, because each write takes a new `seq`. SQLite can use
+ * the highest ones again after a deletion, which the time of the last step shows.
+ */
+export interface StepMark extends Pick<StepEntry, "seq" | "at"> {
+  /** The sum of `seq` over this step and all earlier ones. */
+  readonly sum: bigint;
+}
+
+export const NO_STEPS: StepMark = { seq: 0, at: 0, sum: 0n };
+
+export const markAfter = ({ sum }: StepMark, { seq, at }: StepEntry): StepMark => ({
+  seq,
+  at,
+  sum: sum + BigInt(seq),
+});
+
 /** A line of a Job's log, as it is stored. */
 export interface StoredLine {
   readonly at: Instant;
@@ -96,8 +125,25 @@ export interface JobDataStore {
   read(job: JobRecord, ...kinds: JobDataEntry["kind"][]): Promise<readonly JobDataEntry[]>;
   /** The progress of many Jobs, by `keyText`. Jobs without any are omitted. */
   progress(jobs: readonly JobRecord[]): Promise<ReadonlyMap<string, string>>;
-  /** The steps, also former ones, and progress of many Jobs. A large value is null. */
+  /**
+   * The progress and steps of many Jobs, up to `MAX_LISTED_VALUES` each. A large value is null.
+   * Here and in the next three methods, the steps include former ones, which keep their `seq`.
+   */
   values(jobs: readonly JobKey[]): Promise<readonly ListedValue[]>;
+  /** The next steps after `seq`, bounded in number and bytes. */
+  stepsAfter(
+    job: JobRecord,
+    seq: number,
+  ): Promise<{ readonly entries: readonly StepEntry[]; readonly hasMore: boolean }>;
+  /** The steps with these values of `seq`, oldest first. A large value is null. */
+  stepsAt(
+    job: JobRecord,
+    seqs: readonly number[],
+  ): Promise<readonly (Omit<StepEntry, "value"> & Pick<ListedValue, "value">)[]>;
+  /** Whether no step up to the mark has been added, overwritten or deleted. */
+  hasSameSteps(job: JobRecord, mark: StepMark): Promise<boolean>;
+  /** The newest entry that gives this time as a step's due time, or as that of one of its tries. */
+  stepsDueAt(job: JobRecord, at: Instant): Promise<readonly JobDataEntry[]>;
   /** The children of many Jobs that have failed or were cancelled. */
   failedChildren(jobs: readonly JobKey[]): Promise<readonly (JobKey & { parentId: string })[]>;
   /**

@@ -328,12 +328,12 @@ export function dashboardCredentialsContract(name: string, make: MakeStore): voi
       const { scheduler, store, get } = await serviceOn(make, { work });
       await scheduler.enqueue({ work: "load", id: "p" });
       await scheduler.runDue();
-      const read = vi.spyOn(store.jobData, "read");
+      const read = vi.spyOn(store.jobData, "stepsAfter");
       const listed = async (query = {}) => (await get("queue/jobs", query, scheduler)).items;
       for (const query of [{}, { status: "failed" }, { search: "refused" }])
         expect((await listed(query))[0].message).toContain("refused [redacted]");
       expect(await listed({ search: "s3cret-9999" })).toEqual([]);
-      expect(read.mock.calls.filter(([, kind]) => kind === "step")).toHaveLength(1);
+      expect(read).toHaveBeenCalledOnce();
 
       await scheduler.retry("p");
       await scheduler.runDue();

@@ -1,5 +1,5 @@
 import type { Columns } from "../database.ts";
-import { type JobDataEntry, LARGE_ENTRY_BYTES } from "../job-data.ts";
+import { type JobDataEntry, LARGE_ENTRY_BYTES, MAX_LISTED_VALUES } from "../job-data.ts";
 import { parentMayRunSql } from "../needed-outcomes.ts";
 import { INDEX_ORDER } from "./base/builder.ts";
 import type { SqlDialect } from "./base/dialect.ts";
@@ -46,32 +46,97 @@ export function dependentMayRun(row: string, jobs: string, data: string): string
     order by d.name limit 1)`;
 }
 
+/** The bounds of `stepsAfter`. The step that passes the bytes is still read. */
+export const STEP_BATCH = { rows: 500, bytes: 4 * 2 ** 20 };
+
+/** The kinds `forgotten N` and `undone N`, as ranges of the primary key. */
+const FORMER_KINDS = ["d.kind between 'forgotten' and 'g'", "d.kind between 'undone' and 'v'"];
+
 const EXAMINED_EDGES = 2_000;
 /** The predicate of the index `jobs_awaited`. */
 export const HAS_ENDED = "is_awaited and status in ('succeeded', 'cancelled')";
 
 /** The statements on `job_data` and `dependencies`; `i` is the batch of rows in $1. */
 export function jobDataStatements(dialect: SqlDialect) {
-  const { table, rows, seq, isUnlocked, indexedBy, forEachRow, updateFrom } = dialect;
-  const { asId, among, jsonValues, rowLock, returningChanged } = dialect;
+  const { table, rows, seq, isUnlocked, indexedBy, forEachRow, updateFrom, address } = dialect;
+  const { asId, among, jsonValues, strpos, rowLock, returningChanged } = dialect;
   const [jobs, data, edges] = [table("jobs"), table("job_data"), table("dependencies")];
   const isEdited = `d.namespace = $2 and d.id = $3 and d.created_at = $4
     and d.kind = i."kind" and d.name = i."name"
     and (select true from ${jobs} j
       where j.namespace = $2 and j.id = $3 and j.created_at + 0 = $4 and j.version = $5)`;
+  const ofKind = (kind: string): string => `select kind, name, value, at, ${seq} as seq from ${data}
+    where namespace = $1 and id = $2 and created_at = $3 and kind = '${kind}'`;
+  const smallValue = `case when octet_length(d.value) <= ${LARGE_ENTRY_BYTES} then d.value end`;
+  const ofJob = "d.namespace = $1 and d.id = $2 and d.created_at = $3";
+  /** The steps of the Job $1 to $3, with the condition of the index that orders them. */
+  const steps = `${data} d ${indexedBy("job_data_journal")}
+    where ${ofJob} and d.kind || '' in ('outcome', 'step') and d.kind || '' <> 'outcome'`;
+  const former = FORMER_KINDS.map((kinds) => `${data} d where ${ofJob} and ${kinds}`);
+  const union = (parts: readonly string[], query: (part: string) => string): string =>
+    parts.map(query).join(" union all ");
   return {
-    /** Reads a Job's entries. The kinds are literals, so that the index skips all other rows. */
-    read: (kinds: readonly JobDataEntry["kind"][]) => `select kind, name, value, at from ${data}
-      where namespace = $1 and id = $2 and created_at = $3 and kind in ('${kinds.join("', '")}')
-      order by ${seq}`,
+    /**
+     * Reads a Job's entries. Each kind has its own scan, because a planner without statistics tests
+     * `kind in` on all rows of the Job.
+     */
+    read: (kinds: readonly JobDataEntry["kind"][]) => `select kind, name, value, at
+      from (${union(kinds, ofKind)}) found
+      order by seq`,
 
-    /** The creation time keeps the scan away from the entries of dependents, which can be many. */
-    values: `select d.namespace, d.id, d.name, d.at,
-        case when octet_length(d.value) <= ${LARGE_ENTRY_BYTES} then d.value end as value
-      from ${rows(JOB_KEY)} i
-      join ${data} d on d.namespace = i."namespace" and d.id = i."id" and d.created_at = (
-        select created_at from ${jobs} j where j.namespace = i."namespace" and j.id = i."id")
-      where d.kind in ('step', 'progress') or d.kind like 'undone %' or d.kind like 'forgotten %'`,
+    /** The creation time and the kinds keep each scan away from dependents and messages. */
+    values: `select found.* from ${forEachRow(
+      JOB_KEY,
+      `${union(
+        ["d.kind = 'progress'", "d.kind = 'step'", ...FORMER_KINDS],
+        (kinds) => `select d.namespace, d.id, d.name, d.at, ${smallValue} as value from ${data} d
+          where d.namespace = i."namespace" and d.id = i."id" and ${kinds} and d.created_at = (
+            select created_at from ${jobs} where namespace = i."namespace" and id = i."id")`,
+      )} limit ${MAX_LISTED_VALUES}`,
+    )} found
+      ${INDEX_ORDER}`,
+
+    /** Reads the steps after $4. `bytes` is the size of a step and those before it in the batch. */
+    stepsAfter: `select d.kind, d.name, d.value, d.at, sized.seq, bytes
+      from (select *, sum(size) over (order by seq) as bytes
+        from (${union(
+          [steps, ...former],
+          (source) => `select * from (
+            select d.${address} as address, d.${seq} as seq, octet_length(d.value) as size
+            from ${source} and d.${seq} > $4 order by d.${seq} limit ${STEP_BATCH.rows}) part`,
+        )} order by seq limit ${STEP_BATCH.rows}) batch) sized
+      cross join ${data} d
+      where d.${address} = sized.address and bytes - size < ${STEP_BATCH.bytes}
+      order by sized.seq
+      ${INDEX_ORDER}`,
+
+    /** Reads the steps whose `seq` is in the JSON array $4, whose bounds are $5 and $6. */
+    stepsAt: `${union(
+      [steps, ...former],
+      (source) => `select d.kind, d.name, ${smallValue} as value, d.at, d.${seq} as seq
+        from ${source} and d.${seq} between $5 and $6
+          and d.${seq} + 0 ${among(`select cast(value as bigint) from ${jsonValues("$4")}`)}`,
+    )} order by seq
+      ${INDEX_ORDER}`,
+
+    /** The sum needs no value, so that SQLite reads only the primary key. */
+    stepMark: `select
+        (${union([steps, ...former], (source) => `select d.at from ${source} and d.${seq} = $4`)})
+          as at,
+        (select cast(sum(seq) as text) from (${union(
+          [`${data} d where ${ofJob} and d.kind = 'step'`, ...former],
+          (source) => `select d.${seq} as seq from ${source} and d.${seq} + 0 <= $4`,
+        )}) known) as sum
+      ${INDEX_ORDER}`,
+
+    /** Finds the newest due time that contains $4, or tries that contain $5. */
+    stepsDueAt: `select d.kind, d.name, d.value, d.at
+      from ${steps} and case
+        when d.name like '%(message) (due %' then false
+        when d.name like '% (due ________________)' then ${strpos}(d.value, $4) > 0
+        when d.name like '% (tries ________________)' then ${strpos}(d.value, $5) > 0 end
+      order by d.${seq} desc limit 1
+      ${INDEX_ORDER}`,
 
     failedChildren: `select j.namespace, j.id, j.parent_id as "parentId"
       from ${rows(JOB_KEY)} i
@@ -81,12 +146,15 @@ export function jobDataStatements(dialect: SqlDialect) {
 
     /**
      * Reads the progress of many Jobs. $1 has their namespaces and $2 their ids, as JSON arrays,
-     * because SQLite would run a statement with a batch of rows once for each key.
+     * because SQLite would run a statement with a batch of rows once for each key. The creation
+     * time keeps the scan away from the steps.
      */
-    progress: `select namespace, id, created_at as "createdAt", value from ${data}
-      where namespace ${among(`select value from ${jsonValues("$1")}`)}
-        and id ${among(`select value from ${jsonValues("$2")}`)}
-        and kind = 'progress'
+    progress: `select j.namespace, j.id, j.created_at as "createdAt",
+        (select value from ${data} d where d.namespace = j.namespace and d.id = j.id
+          and d.created_at = j.created_at and d.kind = 'progress' and d.name = '') as value
+      from ${jobs} j
+      where j.namespace ${among(`select value from ${jsonValues("$1")}`)}
+        and j.id ${among(`select value from ${jsonValues("$2")}`)}
       ${INDEX_ORDER}`,
 
     unfinished: `select j.namespace, j.id

@@ -1,11 +1,11 @@
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import type { Statement } from "../database.ts";
-import type { Edge, JobDataEntry, JobDataStore } from "../job-data.ts";
+import type { Edge, JobDataEntry, JobDataStore, StepEntry } from "../job-data.ts";
 import { HAS_NOTICES, mayAddNotice, notificationsOf, worksOf } from "../notifications.ts";
 import { select } from "./base/builder.ts";
 import type { JobDriver, SqlDatabase } from "./base/dialect.ts";
 import { keyRows } from "./base/job-rows.ts";
-import { ENTRY_EDIT } from "./job-data-statements.ts";
+import { ENTRY_EDIT, STEP_BATCH } from "./job-data-statements.ts";
 import { jobStatements } from "./job-statements.ts";
 import { removeWithin, writeAndWake } from "./jobs.ts";
 import { withDecodedName } from "./journal-reads.ts";
@@ -20,13 +20,17 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
   const sql = ofJobs.data;
   const byKeys = <T>(text: string, keys: readonly JobKey[]) =>
     select<T>(exec, text, [keyRows(keys)]);
+  const entriesOf = async <T extends { readonly name: string }>(
+    text: string,
+    { namespace, id, createdAt }: JobRecord,
+    ...values: unknown[]
+  ): Promise<readonly T[]> =>
+    (await select<T>(exec, text, [namespace, id, createdAt, ...values])).map(withDecodedName);
   const hasEdges = async () => (await exec(sql.anyEdge, []))[0]?.namespace !== null;
   return {
-    async read({ namespace, id, createdAt }, ...kinds) {
+    read(job, ...kinds) {
       const text = sql.read(kinds.length > 0 ? kinds : ["attempts", "log", "progress", "step"]);
-      return (await select<JobDataEntry>(exec, text, [namespace, id, createdAt])).map(
-        withDecodedName,
-      );
+      return entriesOf(text, job);
     },
     async progress(jobs) {
       if (jobs.length === 0) return new Map();
@@ -37,10 +41,25 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
         valuesOf("id"),
       ]);
       const wanted = byKeyText(jobs);
-      const own = rows.filter((row) => wanted.get(keyText(row))?.createdAt === row.createdAt);
+      const own = rows.filter(
+        (row) => row.value !== null && wanted.get(keyText(row))?.createdAt === row.createdAt,
+      );
       return new Map(own.map((row) => [keyText(row), row.value]));
     },
     values: (keys) => byKeys(sql.values, keys),
+    async stepsAfter(job, seq) {
+      const entries = await entriesOf<StepEntry & { bytes: number }>(sql.stepsAfter, job, seq);
+      const { bytes = 0 } = entries.at(-1) ?? {};
+      return { entries, hasMore: entries.length === STEP_BATCH.rows || bytes >= STEP_BATCH.bytes };
+    },
+    stepsAt: (job, seqs) =>
+      entriesOf(sql.stepsAt, job, JSON.stringify(seqs), Math.min(...seqs), Math.max(...seqs)),
+    async hasSameSteps({ namespace, id, createdAt }, { seq, at, sum }) {
+      const [row] = await exec(sql.stepMark, [namespace, id, createdAt, seq]);
+      return row?.at === at && row.sum === `${sum}`;
+    },
+    stepsDueAt: (job, at) =>
+      entriesOf(sql.stepsDueAt, job, JSON.stringify(new Date(at)), `"retryAt":${at}`),
     failedChildren: (keys) => byKeys(sql.failedChildren, keys),
     ...entryWriteMethods(database),
     async edit({ namespace, id, createdAt, version }, edits) {
