@@ -23,6 +23,7 @@ import {
 import { withNotes } from "../model/writes.ts";
 import { pace } from "../runtime/pacing.ts";
 import type { EntryEdit } from "../stores/job-data.ts";
+import { deadlineNameOf } from "../stores/waits.ts";
 import { parseValue } from "../validation/schema.ts";
 import { executionOf, idempotencyKeyOf, uuidOf } from "./context.ts";
 import { duringOutage } from "./execution/outage.ts";
@@ -124,6 +125,8 @@ async function forget(undoing: Undoing, forgetting: Forgetting): Promise<void> {
     ...failures.map((one): EntryEdit => ({ kind: "step", ...one, to: "step" })),
     ...bookkeeping.map((name): EntryEdit => ({ kind: "step", name })),
     ...outcomes.map((name): EntryEdit => ({ kind: "outcome", name })),
+    // A message for a forgotten call is not late, and a call that stays is known by its entry.
+    { kind: "outcome", name: deadlineNameOf(""), isPrefix: true },
   ]);
 }
 

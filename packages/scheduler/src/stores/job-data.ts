@@ -113,6 +113,8 @@ export interface EntryWrite {
 /** A change of the entry with this kind and name. Without `to`, the entry is deleted. */
 export interface EntryEdit extends Pick<JobDataEntry, "kind" | "name"> {
   readonly to?: JobDataEntry["kind"];
+  /** Deletes all entries of the kind whose names begin with `name`. */
+  readonly isPrefix?: true;
   readonly value?: string;
   readonly at?: Instant;
 }

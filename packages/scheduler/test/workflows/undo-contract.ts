@@ -304,6 +304,22 @@ function retries(storeAt: StoreAt): void {
     expect(await run()).toEqual(["mail Bob", "pay"]);
   });
 
+  it("takes a message for a forgotten call as in time, and for a kept one as late", async () => {
+    const { scheduler, start, run } = await agency(storeAt, async ({ receive }, tools) => {
+      await receive("approval", { key: "kept", timeoutSeconds: 600 });
+      await tools.run("hotel");
+      await receive("approval", { key: "forgotten", timeoutSeconds: 600 });
+      await tools.run("pay");
+    });
+    const send = () =>
+      Promise.all(["kept", "forgotten"].map((key) => scheduler.send("t", "approval", 1, { key })));
+    await start();
+    await send();
+    await run();
+    await scheduler.retry("t");
+    expect((await send()).map(({ isLate }) => isLate)).toEqual([true, undefined]);
+  });
+
   it("does not run children again that began before the undone step", async () => {
     const { scheduler, start, down, run } = await agency(storeAt, async ({ children }, tools) => {
       await Promise.all([children("parts", [{ work: "part" }]), tools.run("hotel")]);

@@ -61,8 +61,10 @@ export function jobDataStatements(dialect: SqlDialect) {
   const { table, rows, seq, isUnlocked, indexedBy, forEachRow, updateFrom, address } = dialect;
   const { asId, among, jsonValues, strpos, rowLock, returningChanged } = dialect;
   const [jobs, data, edges] = [table("jobs"), table("job_data"), table("dependencies")];
-  const isEdited = `d.namespace = $2 and d.id = $3 and d.created_at = $4
-    and d.kind = i."kind" and d.name = i."name"
+  const deleteEdited = `delete from ${data} as d
+    ${updateFrom(ENTRY_EDIT).replace(/^from/, "using")}`;
+  const isEdited = (name = "d.name"): string => `d.namespace = $2 and d.id = $3
+    and d.created_at = $4 and d.kind = i."kind" and ${name} = i."name"
     and (select true from ${jobs} j
       where j.namespace = $2 and j.id = $3 and j.created_at + 0 = $4 and j.version = $5)`;
   const ofKind = (kind: string): string => `select kind, name, value, at, ${seq} as seq from ${data}
@@ -241,15 +243,16 @@ export function jobDataStatements(dialect: SqlDialect) {
       where namespace = $1 and id = $2 and created_at + 0 = $3 and version = $4
       ${rowLock("for share")}`,
 
-    /** These two change entries of the Job $2 to $5, unless it has changed. */
+    /** These three change entries of the Job $2 to $5, unless it has changed. */
     updateEntries: `update ${data} as d
       set kind = i."to", value = coalesce(i."value", d.value), at = coalesce(i."at", d.at)
       ${updateFrom(ENTRY_EDIT)}
-      where ${isEdited}
+      where ${isEdited()}
       ${returningChanged("d.name")}`,
 
-    removeEntries: `delete from ${data} as d ${updateFrom(ENTRY_EDIT).replace(/^from/, "using")}
-      where ${isEdited}`,
+    removeEntries: `${deleteEdited} where ${isEdited()}`,
+
+    removeByPrefix: `${deleteEdited} where ${isEdited('substr(d.name, 1, length(i."name"))')}`,
 
     removeData: `delete from ${data} where (namespace, id) in (
       select i."namespace", i."id" from ${rows(JOB_KEY)} i)`,

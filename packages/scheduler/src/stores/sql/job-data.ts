@@ -70,7 +70,14 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
       const [locked = [], updated = []] = await database.execAll([
         [sql.lockUnchanged, job],
         ...batch(sql.updateEntries, updates),
-        ...batch(sql.removeEntries, removals),
+        ...batch(
+          sql.removeEntries,
+          removals.filter(({ isPrefix }) => !isPrefix),
+        ),
+        ...batch(
+          sql.removeByPrefix,
+          removals.filter(({ isPrefix }) => isPrefix),
+        ),
       ]);
       return locked.length === 0 ? undefined : updates.length && updated.length;
     },
