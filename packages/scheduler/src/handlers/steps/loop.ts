@@ -90,9 +90,9 @@ export const afterNextPoll = ({ loop }: StepsState): Promise<void> =>
 
 async function pump(state: StepsState): Promise<void> {
   const { loop } = state;
-  for (;;) {
+  for (let turn = 1; ; turn += 1) {
     // Yield first, so that the handler runs as far as it can with the last outcome.
-    await nextIteration();
+    await (isReplaying(state) && turn % REPLAY_BURST > 0 ? afterReactions() : nextIteration());
     const { changes } = loop;
     const mustPoll = await advance(state);
     if (loop.changes !== changes) continue;
@@ -111,6 +111,15 @@ async function pump(state: StepsState): Promise<void> {
   }
   loop.isPumping = false;
 }
+
+/** How many outcomes a replay hands over before it lets the event loop run. */
+const REPLAY_BURST = 256;
+
+/** A complete graph knows what else the handler awaits, so a replay need not give that a turn. */
+const isReplaying = ({ loop, watcher: { graph } }: StepsState): boolean =>
+  loop.last?.isReplayed === true && !loop.hasCaughtUp && graph.staysComplete === true;
+
+const afterReactions = (): Promise<void> => new Promise(afterMicrotasks);
 
 /**
  * Takes one action: gives the handler an outcome, starts an operation, or suspends the handler.

@@ -78,6 +78,11 @@ let promisesSeen = 0;
 let stopHooks: (() => void) | undefined;
 /** The reaction whose callback is running. */
 let current: HookedNode | undefined;
+/**
+ * `current` if it has resumed a known async function, and its callback has since made no promise but
+ * those of operations. No other async function can be running then, which saves reading the stack.
+ */
+let resumed: HookedNode | undefined;
 /** The promises of the async functions that have begun in this callback, and not awaited yet. */
 const started: HookedNode[] = [];
 
@@ -91,6 +96,7 @@ export function watchWithHooks(allowance: Allowance): Watcher | undefined {
   const graph: HookedGraph = {
     hasHooks: true,
     isComplete: allowance.promises > 0,
+    staysComplete: allowance.promises === Infinity,
     pending: new Map(),
     decided: [],
     isOpen: false,
@@ -128,7 +134,7 @@ export function watchWithHooks(allowance: Allowance): Watcher | undefined {
       Object.setPrototypeOf(promise, OPERATION_PROMISE);
       if (!graph.isOpen) return node;
       graph.stacksLeft = MAX_STRETCH;
-      node.owner = innermostOf(makersOf(this.add, CALLER_FRAMES));
+      node.owner = resumed ? resumed.owner : innermostOf(makersOf(this.add, CALLER_FRAMES));
       const region = currentRegion();
       if (region) region.isDetailed ||= operation?.mayWait === true;
       // No reset is needed here: the hooks clear this region by the operation's first microtask.
@@ -191,7 +197,14 @@ function charge(): void {
  */
 const OPERATION_PROMISE: object = /* @__PURE__ */ Object.create(Promise.prototype, {
   constructor: { get: noteUse },
+  // biome-ignore lint/suspicious/noThenProperty: unlike `await`, every other use reads it
+  then: { get: noteThen, configurable: true },
 });
+
+function noteThen(): unknown {
+  resumed = undefined;
+  return Promise.prototype.then;
+}
 
 function noteUse(this: Tagged): PromiseConstructor {
   const node = nodeIn(this[TAG]);
@@ -224,6 +237,8 @@ function init(promise: Tagged, parent: Tagged | undefined): void {
   const source = known?.graph.isOpen && known.graph === (region ?? known).graph ? known : undefined;
   const graph = (source ?? region)?.graph as HookedGraph | undefined;
   if (!graph?.isOpen) return;
+  const resumption = resumed;
+  resumed = undefined;
   const isDetailed = region?.isDetailed !== false || (source && source.region !== region);
   // With an incomplete graph, a step's await of an unknown promise may depend on a wait, so record
   // it.
@@ -235,6 +250,11 @@ function init(promise: Tagged, parent: Tagged | undefined): void {
   promise[TAG] = node;
   node.reactions = graph.reactions;
   node.endedOperations = graph.endedOperations;
+  if (resumption && source?.kind === "operation") {
+    const { within, owner } = resumption;
+    react(Object.assign(node, { kind: "await", within, owner }), source);
+    return;
+  }
   const hasStack = Boolean(
     isDetailed && (needsStack(graph) || (parent && current?.actsAsAwait && current.owner)),
   );
@@ -367,6 +387,8 @@ function before(promise: Tagged): void {
   const tag = promise[TAG];
   current = nodeIn(tag);
   started.length = 0;
+  const isKnown = current?.kind === "await" && current.within && current.graph.isComplete;
+  resumed = isKnown && current?.owner ? current : undefined;
   running.region = current ? current.region : tag;
   if (current === undefined) return;
   const { source, graph } = current;
@@ -384,6 +406,7 @@ function before(promise: Tagged): void {
 function after(): void {
   running.region = undefined;
   current = undefined;
+  resumed = undefined;
 }
 
 function settled(promise: Tagged): void {
