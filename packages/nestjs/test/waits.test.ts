@@ -42,3 +42,27 @@ it.each([
   expect(await scheduler.job(id, { steps: false })).not.toHaveProperty("steps");
   expect([status, seen]).toEqual(["succeeded", ["stopping", "snoozed", "shipped"]]);
 });
+
+it.each([
+  ["a singleton is kept", Scope.DEFAULT, 1],
+  ["a request-scoped provider is replayed", Scope.REQUEST, 3],
+])("the long handler of %s at its waits", async (_, scope, expected) => {
+  let invocations = 0;
+  @Injectable({ scope })
+  class Agents {
+    @Work("agent")
+    async run({ step, patched }: HandlerContext) {
+      invocations += 1;
+      for (let i = 0; i < 20; i += 1) await step("early", () => i, { key: `${i}` });
+      for (const key of "ab") await step("later", () => {}, { key, delaySeconds: 0.3 });
+      return patched("audit");
+    }
+  }
+  const mesh = MeshModule.forRoot({ store: memoryStore(Date.now), onEvent() {} });
+  const root = { module: class {}, imports: [mesh], providers: [Agents] };
+  const app = await NestFactory.createApplicationContext(root, { logger: false });
+  onTestFinished(() => app.close());
+  const scheduler = app.get<Scheduler>(SCHEDULER);
+  const { result } = await scheduler.waitFor((await scheduler.enqueue({ work: "agent" })).id);
+  expect([result, invocations]).toEqual([true, expected]);
+});

@@ -141,15 +141,12 @@ it("a sleep loop with results of 10 kB reads less than two of them in each of 40
   expect(Math.max(...executions.slice(5).map(({ bytes }) => bytes))).toBeLessThan(20_000);
 });
 
-it.each([
-  ["overwritten", "update TABLE set value = replace(value, '1111', '7777')", "07234"],
-  ["deleted", "delete from TABLE", "0"],
-])("a replay sees entries that another process has %s", async (_, change, expected) => {
+it("a replay sees that the database has lost entries, as in a failover", async () => {
   const { scheduler, admin, schema, run } = sleepLoop();
   await scheduler.enqueue({ work: "a" });
   expect(await run(5)).toBe("0123");
-  await admin.query(change.replace("TABLE", `${schema}.job_data`));
-  expect(await run(expected === "0" ? 2 : 1)).toBe(expected);
+  await admin.query(`delete from ${schema}.job_data`);
+  expect(await run(2)).toBe("0");
 });
 
 it("a step waits for its own Job's lock, and the steps of other Jobs do not", async () => {

@@ -4,6 +4,8 @@ import { manualRetriesContract } from "../test/contracts/manual-retries.ts";
 import { resumptionContract } from "../test/contracts/resumption.ts";
 import { waitsContract } from "../test/contracts/waits.ts";
 import { workContracts } from "../test/contracts/work-contracts.ts";
+import { keptHandlersContract } from "../test/workflows/kept-handlers.ts";
+import { patchedContract } from "../test/workflows/patched.ts";
 import { useContractStores } from "./contract-stores.ts";
 
 const storeAt = useContractStores();
@@ -14,3 +16,5 @@ manualRetriesContract("PostgreSQL", storeAt);
 workContracts("PostgreSQL", storeAt);
 interruptedJobsContract("PostgreSQL", storeAt);
 journalWritesContract("PostgreSQL", storeAt);
+keptHandlersContract("PostgreSQL", storeAt);
+patchedContract("PostgreSQL", storeAt);

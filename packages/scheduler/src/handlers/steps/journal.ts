@@ -46,8 +46,8 @@ export interface Journal {
   /** A new copy of the entry with this name. */
   get(name: string): Entry | undefined;
   has(name: string): boolean;
-  /** Counts an operation towards the Job's limit of calls, and throws if that is exceeded. */
-  admit(name: string): void;
+  /** Counts an operation towards the Job's limit of calls. False if that is exceeded. */
+  admit(name: string): boolean;
   /** Counts a step's encoded `Outcome`. Returns it, or an error if the total would be too large. */
   admitResult(json: string): string;
   /** Stores an entry under `name`. `json` is an encoded `Outcome`, to which `fields` are added. */
@@ -125,9 +125,10 @@ export function journalOf(first: Execution): Journal {
       return { added, isWhole };
     },
     admit(name) {
-      if (stored.entries.has(name) || unstored.has(name)) return;
-      if (stored.callCount + unstored.size >= MAX_CALLS) throw tooManyCalls();
+      if (stored.entries.has(name) || unstored.has(name)) return true;
+      if (stored.callCount + unstored.size >= MAX_CALLS) return false;
       unstored.add(name);
+      return true;
     },
     admitResult(json) {
       const total = resultBytes + Buffer.byteLength(json);

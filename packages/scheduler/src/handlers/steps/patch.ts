@@ -7,6 +7,7 @@ import { operationName } from "../../model/journal-entries.ts";
 import { anyValue, check } from "../../validation/input.ts";
 import { asPermanent } from "../execution/errors.ts";
 import { stateOf } from "../execution/execution.ts";
+import { tooManyCalls } from "./journal.ts";
 import { NOT_WATCHED } from "./loop.ts";
 import { checkName, type Operation, type Ready } from "./operation.ts";
 import type { StepsState } from "./state.ts";
@@ -37,7 +38,7 @@ export function patchOperation(
       await asPermanent(`patched ${quote(name)}`, checkOptions);
       if (wasPassed(state, last, lastReplayed))
         return { position: { order: last }, read: () => false };
-      journal.admit(stored);
+      if (!journal.admit(stored)) throw tooManyCalls();
       const run: Ready["run"] = async ({ end }) => {
         await journal.save(stored, JSON.stringify({ value: true }), { position: end() });
         return true;

@@ -13,7 +13,7 @@ import { currentTime } from "../execution/outage.ts";
 import { rateLimitOf } from "../execution/rate-limit.ts";
 import { isInLoser, isRace, operationsIn, plainAwaitsIn, racesOf, useOf } from "./awaits.ts";
 import { type Failures, failuresOf } from "./failures.ts";
-import { type Journal, journalOf, operationJournalOf } from "./journal.ts";
+import { type Journal, journalOf, operationJournalOf, tooManyCalls } from "./journal.ts";
 import { afterNextPoll, changed, fail, suspend } from "./loop.ts";
 import {
   type Condition,
@@ -116,7 +116,10 @@ async function resultOf(state: StepsState, item: PendingOperation): Promise<unkn
   outcomes.loading ??= load(state);
   const journal = await outcomes.loading;
   const isStored = journal.has(operation.stored);
-  if (operation.kind !== "patch") journal.admit(operation.stored);
+  if (operation.kind !== "patch" && !journal.admit(operation.stored)) {
+    fail(state, tooManyCalls());
+    return hold(state, item);
+  }
   // This yields also with nothing to save, so that all calls of a list are admitted first.
   await saveFailures(state);
   // A new `children` call reads the abort signal in `open` already, so watch the signal from here.
