@@ -4,7 +4,7 @@ import { defineWork, type HandlerContext } from "../src/index.ts";
 import { undoContract } from "../test/workflows/undo-contract.ts";
 import { undoKillsProperty } from "../test/workflows/undo-kills.ts";
 import { useContractStores } from "./contract-stores.ts";
-import { sqlCallsFixture } from "./sql-calls-fixture.ts";
+import { sqlCallsFixture, WAIT } from "./sql-calls-fixture.ts";
 
 const storeAt = useContractStores();
 
@@ -28,7 +28,28 @@ it("undoes a Job that a transaction cancels, and keeps it from an enqueue in SQL
   await newWorker({}).cancel("t", { transaction });
   await transaction.query("commit");
   await setTimeout(200);
-  await enqueue("other", null, { id: "t" });
+  await expect(enqueue("other", null, { id: "t" })).rejects.toThrow("t is a Job of trip");
   await worker.runDue();
   expect(undone).toEqual(["h1"]);
+});
+
+it("reads a bounded number of rows for each step that it undoes or forgets", async () => {
+  const { newWorker, sql, schema } = await sqlCallsFixture();
+  const keys = Array.from({ length: 600 }, (_, index) => `${index}`);
+  async function handler({ step }: HandlerContext) {
+    await Promise.all(keys.map((key, i) => step(i % 2 ? "mail" : "hotel", () => {}, { key })));
+    throw new Error("declined");
+  }
+  const worker = newWorker({ trip: { handler, undo: { hotel() {} } } });
+  await worker.enqueue({ work: "trip" });
+  await worker.runDue();
+  await worker.stop();
+  const statistic = async (column: string) =>
+    Number(
+      await sql(`select ${column} from pg_stat_user_tables where relid = $1::regclass`, [
+        `${schema}.job_data`,
+      ]),
+    );
+  await expect.poll(() => statistic("n_tup_upd"), WAIT).toBeGreaterThanOrEqual(keys.length - 10);
+  expect(await statistic("seq_tup_read + idx_tup_fetch")).toBeLessThan(30 * keys.length);
 });

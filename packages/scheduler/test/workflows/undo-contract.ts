@@ -1,4 +1,5 @@
 import { setTimeout } from "node:timers/promises";
+import type { StepRow } from "@mesh/views";
 import { describe, expect, it } from "vitest";
 import { z } from "zod";
 import type { HandlerContext, UndoContext, WorkDefinition } from "../../src/index.ts";
@@ -386,12 +387,27 @@ function keeping(storeAt: StoreAt): void {
     expect(await run(60_000)).toEqual(["-hotel"]);
   });
 
+  it("shows the undone and forgotten steps beside those of the retry", async () => {
+    const { scheduler, start, get, down, run } = await agency(storeAt, booking);
+    await start();
+    down.clear();
+    await scheduler.retry("t");
+    await run();
+    const { steps } = await get("queue/jobs/t");
+    expect(steps.map(({ label, status = "" }: StepRow) => `${status} ${label}`.trim())).toEqual([
+      ...["quote", "undone hotel", "forgotten mail", "undone car"],
+      ...["hotel", "mail", "car", "pay"],
+    ]);
+  });
+
   it("still masks what an error quotes of an undone or forgotten step", async () => {
     const { start, get } = await agency(storeAt, async ({ step }) => {
       const hotel = await step("hotel", () => ({ password: "hunter-2222" }));
       throw new Error(`${hotel.password} ${await step("accessToken", () => "secret-3333")}`);
     });
     await start();
-    expect(JSON.stringify([await get("jobs/t"), await get("jobs")])).not.toMatch(/2222|3333/);
+    expect(JSON.stringify([await get("queue/jobs/t"), await get("queue/jobs")])).not.toMatch(
+      /2222|3333/,
+    );
   });
 }

@@ -24,12 +24,12 @@ const plans = fc.record({
 type Plan = typeof plans extends fc.Arbitrary<infer T> ? T : never;
 
 /** Kills processes before and after any call of the store, a step or an undo function. */
-export function undoKillsProperty(name: string, storeAt: StoreAt, numRuns?: number): void {
+export function undoKillsProperty(name: string, storeAt: StoreAt, numRuns: number): void {
   const title = `with kills at any point, each step is undone after its successors on ${name}`;
   it(title, { timeout: 600_000 }, () =>
     fc.assert(
       fc.asyncProperty(plans, (plan) => check(storeAt, plan)),
-      numRuns === undefined ? {} : { numRuns },
+      { numRuns },
     ),
   );
 }

@@ -63,10 +63,13 @@ export function jobDataStatements(dialect: SqlDialect) {
   const [jobs, data, edges] = [table("jobs"), table("job_data"), table("dependencies")];
   const deleteEdited = `delete from ${data} as d
     ${updateFrom(ENTRY_EDIT).replace(/^from/, "using")}`;
-  const isEdited = (name = "d.name"): string => `d.namespace = $2 and d.id = $3
-    and d.created_at = $4 and d.kind = i."kind" and ${name} = i."name"
+  const ofEditedKind = (row: string): string => `${row}.namespace = $2 and ${row}.id = $3
+    and ${row}.created_at = $4 and ${row}.kind = i."kind"
     and (select true from ${jobs} j
       where j.namespace = $2 and j.id = $3 and j.created_at + 0 = $4 and j.version = $5)`;
+  // With stale statistics, a join would read the whole journal for each edit.
+  const isEdited = `d.${address} = (
+    select e.${address} from ${data} e where ${ofEditedKind("e")} and e.name = i."name")`;
   const ofKind = (kind: string): string => `select kind, name, value, at, ${seq} as seq from ${data}
     where namespace = $1 and id = $2 and created_at = $3 and kind = '${kind}'`;
   const smallValue = `case when octet_length(d.value) <= ${LARGE_ENTRY_BYTES} then d.value end`;
@@ -247,12 +250,14 @@ export function jobDataStatements(dialect: SqlDialect) {
     updateEntries: `update ${data} as d
       set kind = i."to", value = coalesce(i."value", d.value), at = coalesce(i."at", d.at)
       ${updateFrom(ENTRY_EDIT)}
-      where ${isEdited()}
-      ${returningChanged("d.name")}`,
+      where ${isEdited}
+      ${returningChanged("d.name")}
+      ${INDEX_ORDER}`,
 
-    removeEntries: `${deleteEdited} where ${isEdited()}`,
+    removeEntries: `${deleteEdited} where ${isEdited} ${INDEX_ORDER}`,
 
-    removeByPrefix: `${deleteEdited} where ${isEdited('substr(d.name, 1, length(i."name"))')}`,
+    removeByPrefix: `${deleteEdited} where ${ofEditedKind("d")}
+      and substr(d.name, 1, length(i."name")) = i."name"`,
 
     removeData: `delete from ${data} where (namespace, id) in (
       select i."namespace", i."id" from ${rows(JOB_KEY)} i)`,
