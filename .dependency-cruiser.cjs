@@ -93,6 +93,8 @@ const layers = {
     "errors",
     // Stored data depends on what these do, so they import nothing that can change.
     "stores/postgres/upgrades stores/sqlite/upgrades",
+    "stores/postgres/upgrades/001-019",
+    "stores/postgres/upgrades/base",
   ],
 
   "packages/fleet": [

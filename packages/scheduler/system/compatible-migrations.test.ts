@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { postgresTarget } from "../src/stores/postgres/migrator/script.ts";
-import type { PostgresMigration } from "../src/stores/postgres/upgrades/upgrade.ts";
+import type { PostgresMigration } from "../src/stores/postgres/upgrades/base/upgrade.ts";
 import { migrate, needsMigration } from "../src/stores/sql/base/migrate.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 

@@ -65,6 +65,20 @@ it("a message with a key exists only if its transaction commits", async () => {
   expect((await run())?.result).toEqual(["timeout", "commit"]);
 });
 
+it("a send in a transaction drops late messages to make room", async () => {
+  const { scheduler, sendInSql, run, admin, schema } = await setUp("a", "b");
+  await sendInSql("first", { key: "a" });
+  await run();
+  await admin.query(`select ${schema}.send('p', 'ok', '0', '{"key": "a"}')
+    from generate_series(1, ${MAX_UNREAD})`);
+  const transaction = await admin.connect();
+  onTestFinished(() => transaction.release(true));
+  await transaction.query("begin");
+  await scheduler.send("p", "ok", "second", { key: "b", transaction });
+  await transaction.query("commit");
+  expect((await run())?.result).toEqual(["first", "second"]);
+});
+
 it.each(["none", "of a tiny table", "of the long Job"])(
   "a message reads as many rows after 5000 turns as after 20, with statistics: %s",
   async (statistics) => {

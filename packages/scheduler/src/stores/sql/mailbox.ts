@@ -125,7 +125,7 @@ function mailboxStatements(dialect: SqlDialect) {
       from ${jobs} j where namespace = $1 and id = $2
       ${INDEX_ORDER}`,
 
-    dropLate: `${dropLate} returning id ${INDEX_ORDER}`,
+    dropLate: `${dropLate(GUARD)} returning id ${INDEX_ORDER}`,
 
     /** Lists the unread messages of the Job that was created at $3. */
     unread: `select name, at from ${unreadOf(JOB_PARAMETERS)} ${INDEX_ORDER}`,

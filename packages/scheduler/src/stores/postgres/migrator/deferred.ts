@@ -7,7 +7,7 @@
 import { quoteName } from "../../sql/base/builder.ts";
 import { type Index, indexesOf } from "../../sql/base/migrate.ts";
 import { isUnfinished, unfinishedTable } from "../schema/schema.ts";
-import type { PostgresMigration } from "../upgrades/upgrade.ts";
+import type { PostgresMigration } from "../upgrades/base/upgrade.ts";
 import { lockTables } from "./table-lock.ts";
 
 export interface WithLargeTables {

@@ -2,7 +2,7 @@ import { quoteName } from "../../sql/base/builder.ts";
 import type { MigrationTarget } from "../../sql/base/migrate.ts";
 import type { Repair } from "../routines/call-privileges.ts";
 import type { Routines } from "../routines/install.ts";
-import type { PostgresMigration } from "../upgrades/upgrade.ts";
+import type { PostgresMigration } from "../upgrades/base/upgrade.ts";
 import { finishingBlock, immediateStatements, type WithLargeTables } from "./deferred.ts";
 import { LOCK_MS, lockTables, type TableLock } from "./table-lock.ts";
 

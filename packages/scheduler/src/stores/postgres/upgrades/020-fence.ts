@@ -1,5 +1,5 @@
 import { OLDER_WORKER } from "./001-019/014-keys.ts";
-import type { PostgresMigration } from "./upgrade.ts";
+import type { PostgresMigration } from "./base/upgrade.ts";
 
 /** A function body that fails. The advice is in the message, because no driver prints a hint. */
 const REFUSE = `$$

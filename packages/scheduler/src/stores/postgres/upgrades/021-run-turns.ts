@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "./upgrade.ts";
+import type { PostgresMigration } from "./base/upgrade.ts";
 
 /**
  * Lets the runs of a schedule take turns: `jobs_blocked_runs` has those that wait, in their order,

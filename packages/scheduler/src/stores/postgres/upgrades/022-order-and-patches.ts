@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "./upgrade.ts";
+import type { PostgresMigration } from "./base/upgrade.ts";
 
 /**
  * Adds `handlers.patch` for the limits that `setLimits` has named, and lets the Jobs without a

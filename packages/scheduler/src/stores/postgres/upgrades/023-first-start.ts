@@ -1,5 +1,5 @@
 import { replaceJobView } from "./001-019/011-turns.ts";
-import type { PostgresMigration } from "./upgrade.ts";
+import type { PostgresMigration } from "./base/upgrade.ts";
 
 const firstOf = (field: string): string =>
   `jsonb_path_query_first(parsed.history, '$.tasks[*].${field}')::numeric`;

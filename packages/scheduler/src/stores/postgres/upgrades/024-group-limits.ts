@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "./upgrade.ts";
+import type { PostgresMigration } from "./base/upgrade.ts";
 
 /** Adds the limits that single groups have of their own. The column `work` is the queue. */
 export const groupLimits = (schema: string): PostgresMigration => ({

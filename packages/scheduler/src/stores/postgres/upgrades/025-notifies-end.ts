@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "./upgrade.ts";
+import type { PostgresMigration } from "./base/upgrade.ts";
 
 /** Adds the flag by which `waitFor` asks for a notification when a Job ends. It rewrites no row. */
 export const notifiesEnd = (schema: string): PostgresMigration => ({

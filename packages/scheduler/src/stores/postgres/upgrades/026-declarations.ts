@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "./upgrade.ts";
+import type { PostgresMigration } from "./base/upgrade.ts";
 
 /** Adds the settings that processes share, and what each worker declares. */
 export const declarations = (schema: string): PostgresMigration => ({

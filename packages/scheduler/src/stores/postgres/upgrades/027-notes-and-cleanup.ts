@@ -1,6 +1,6 @@
 import { dropTriggers, PREVIEW_TRIGGERS } from "./001-019/014-keys.ts";
 import { refuseOlderClaims } from "./020-fence.ts";
-import type { PostgresMigration } from "./upgrade.ts";
+import type { PostgresMigration } from "./base/upgrade.ts";
 
 const OLDER_MARKERS: readonly string[] = [
   "claim_handlers",

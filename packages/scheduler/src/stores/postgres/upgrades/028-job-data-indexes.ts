@@ -1,5 +1,5 @@
 import { refuseOlderClaims } from "./020-fence.ts";
-import type { PostgresMigration } from "./upgrade.ts";
+import type { PostgresMigration } from "./base/upgrade.ts";
 
 /**
  * Indexes a Job's journal and its unread messages in the order of their writes. It stops older

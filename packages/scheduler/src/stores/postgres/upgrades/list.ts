@@ -26,7 +26,7 @@ import { notifiesEnd } from "./025-notifies-end.ts";
 import { declarations } from "./026-declarations.ts";
 import { notesAndCleanup } from "./027-notes-and-cleanup.ts";
 import { jobDataIndexes } from "./028-job-data-indexes.ts";
-import type { PostgresMigration } from "./upgrade.ts";
+import type { PostgresMigration } from "./base/upgrade.ts";
 
 /**
  * The migrations that bring older tables up to date, as functions of the quoted schema. Only append

@@ -1,7 +1,6 @@
 // The SQL that finds messages in `job_data`. Their rows are named by `entryNameOf`.
 
 import { deadlineNameOf } from "../../waits.ts";
-import { GUARD } from "../postgres-dialect.ts";
 import type { SqlDialect } from "./dialect.ts";
 
 /** SQL expressions for the namespace, id and creation time of a Job. */
@@ -24,8 +23,8 @@ export interface MessageRows {
   unreadOf(job: Identity, condition?: string): string;
   /** Whether a message of the Job $1, $2 was sent at or after its deadline. Null without one. */
   isPastDeadline(message: string): string;
-  /** Empties the oldest late messages with a key, of the Job $1 to $3. */
-  readonly dropLate: string;
+  /** Empties the oldest late messages with a key, of the Job $1 to $3. `guard` is the `GUARD`. */
+  dropLate(guard?: string): string;
 }
 
 export function messageRows(dialect: SqlDialect): MessageRows {
@@ -42,12 +41,15 @@ export function messageRows(dialect: SqlDialect): MessageRows {
     from ${data} d
     where d.namespace = $1 and d.id = $2 and d.created_at = ${message}.created_at
       and d.kind = 'outcome' and d.name = '${deadlineNameOf("")}' || ${channel(message)})`;
-  const isLateForCall = `${strpos}(m.name, '\t') > 0 and ${isPastDeadline("m")} ${GUARD}`;
+  const isLateForCall = `${strpos}(m.name, '\t') > 0 and ${isPastDeadline("m")}`;
   return {
     channel,
     unreadOf,
     isPastDeadline,
-    dropLate: `update ${data} set value = '' where ${address} ${among(`select m.${address}
-      from ${unreadOf(JOB_PARAMETERS, isLateForCall)} limit ${DROPPED_AT_ONCE}${skipLocked}`)}`,
+    dropLate(guard = "") {
+      const late = `select m.${address}
+      from ${unreadOf(JOB_PARAMETERS, `${isLateForCall} ${guard}`)} limit ${DROPPED_AT_ONCE}`;
+      return `update ${data} set value = '' where ${address} ${among(late + skipLocked)}`;
+    },
   };
 }

@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../upgrade.ts";
+import type { PostgresMigration } from "../base/upgrade.ts";
 
 /** Jobs, schedules, the ledger of runs, and the evidence of decisions. */
 export const createTables = (schema: string): PostgresMigration => ({

@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../upgrade.ts";
+import type { PostgresMigration } from "../base/upgrade.ts";
 
 /** The global pause, and indexes for listing new Jobs, failed Jobs and skipped runs. */
 export const listsAndPauses = (schema: string): PostgresMigration => ({

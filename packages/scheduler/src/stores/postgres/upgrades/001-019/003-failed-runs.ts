@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../upgrade.ts";
+import type { PostgresMigration } from "../base/upgrade.ts";
 
 /** Records a failure in the ledger while its Job is still stored, and indexes such runs. */
 export const failedRuns = (schema: string): PostgresMigration => ({

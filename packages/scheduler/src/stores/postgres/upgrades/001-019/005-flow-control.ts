@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../upgrade.ts";
+import type { PostgresMigration } from "../base/upgrade.ts";
 
 /**
  * Adds the keys, indexes and tables of flow control. The indexes are partial, so a Job without flow

@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../upgrade.ts";
+import type { PostgresMigration } from "../base/upgrade.ts";
 
 /** Counts Jobs by handler and status, and indexes the filters of `jobs()`. */
 export const jobCounts = (schema: string): PostgresMigration => ({

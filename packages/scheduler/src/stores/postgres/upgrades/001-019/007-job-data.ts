@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../upgrade.ts";
+import type { PostgresMigration } from "../base/upgrade.ts";
 
 /** Adds results, steps, progress, logs and dependencies. */
 export const jobData = (schema: string): PostgresMigration => ({

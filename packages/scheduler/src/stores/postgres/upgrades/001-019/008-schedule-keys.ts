@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../upgrade.ts";
+import type { PostgresMigration } from "../base/upgrade.ts";
 
 /** Adds the keys and owners of schedules. */
 export const scheduleKeys = (schema: string): PostgresMigration => ({

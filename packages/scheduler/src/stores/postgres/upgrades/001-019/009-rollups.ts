@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../upgrade.ts";
+import type { PostgresMigration } from "../base/upgrade.ts";
 
 /** Adds the roll-ups behind the dashboard's charts, and indexes cancelled Jobs for its list. */
 export const rollups = (schema: string): PostgresMigration => ({

@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../upgrade.ts";
+import type { PostgresMigration } from "../base/upgrade.ts";
 
 /** Indexes the deadlines of unfinished Jobs apart from the expiries of finished ones. */
 export const deadlines = (schema: string): PostgresMigration => ({

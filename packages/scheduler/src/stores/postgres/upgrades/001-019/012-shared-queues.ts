@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../upgrade.ts";
+import type { PostgresMigration } from "../base/upgrade.ts";
 
 /** Lets handlers share a queue, and an operator override a queue's limits. It touches no Job. */
 export const sharedQueues = (schema: string): PostgresMigration => ({

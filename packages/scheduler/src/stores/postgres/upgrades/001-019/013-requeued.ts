@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../upgrade.ts";
+import type { PostgresMigration } from "../base/upgrade.ts";
 
 /**
  * Indexes the Jobs that are queued again after an attempt. A Job that succeeds at its first attempt

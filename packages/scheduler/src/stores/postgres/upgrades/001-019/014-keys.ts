@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../upgrade.ts";
+import type { PostgresMigration } from "../base/upgrade.ts";
 import { dropPreviousRelease } from "./004-queue.ts";
 
 /** The SQLSTATE that a migration raises while a worker of an incompatible release is running. */

@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../upgrade.ts";
+import type { PostgresMigration } from "../base/upgrade.ts";
 
 /**
  * Adds child Jobs, and the table `notices`, whose rows name the Jobs whose wait may be over. It

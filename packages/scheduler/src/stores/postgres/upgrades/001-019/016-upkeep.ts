@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../upgrade.ts";
+import type { PostgresMigration } from "../base/upgrade.ts";
 
 /**
  * An SQL expression that indexes the list of handlers in `turns.only_for`: 0 without a list, and

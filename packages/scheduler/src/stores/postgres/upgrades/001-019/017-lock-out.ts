@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../upgrade.ts";
+import type { PostgresMigration } from "../base/upgrade.ts";
 import { isCurrent, OLDER_WORKER, STOP_OLDER_WORKERS } from "./014-keys.ts";
 
 /** The indexes that release 2726143 (preview 4) built, and that no other reads. */

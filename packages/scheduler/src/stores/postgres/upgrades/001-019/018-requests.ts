@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../upgrade.ts";
+import type { PostgresMigration } from "../base/upgrade.ts";
 
 /**
  * Adds the table `requests`, which holds calls of `mesh.enqueue` and `mesh.send` until they are

@@ -1,4 +1,4 @@
-import type { PostgresMigration } from "../upgrade.ts";
+import type { PostgresMigration } from "../base/upgrade.ts";
 
 /** SQL expressions on a row of `requests`. */
 const REQUEST = {
