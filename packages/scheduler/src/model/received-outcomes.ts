@@ -29,19 +29,21 @@ export function failuresToRepeat(
   { error, timing }: Thrown,
 ): ReadonlySet<number> {
   const causes = causesOf(error);
-  const isInFailedLoop = (failed: ReceivedOutcome): boolean => {
-    const peers = received.filter(({ isNested }) => isNested === failed.isNested);
-    const isOwn = !peers.some(({ failure }) => failure && causes.has(failure.error));
-    const hasMovedOn = peers.some((one) => one.after >= failed.order && !isSameCall(one, failed));
-    if (timing === "imposed" || !isOwn || hasMovedOn) return false;
+  const isCause = ({ failure }: ReceivedOutcome): boolean =>
+    failure !== undefined && causes.has(failure.error);
+  const inFailedLoops = (peers: readonly ReceivedOutcome[]): readonly ReceivedOutcome[] => {
+    if (timing === "imposed" || peers.some(isCause)) return [];
+    const hasMovedOn = isFollowedIn(peers);
     // A loop that stops at its first success is a fallback, as from one card to the next. An error
     // of the code after it must not charge the first card too.
-    const loop = peers.filter((one) => isSameCall(one, failed));
-    return timing === "prompt" || loop.findIndex((one) => !one.failure) < loop.length - 1;
+    return [...Map.groupBy(peers, callOf).values()]
+      .filter(
+        (loop) => timing === "prompt" || loop.findIndex((one) => !one.failure) < loop.length - 1,
+      )
+      .flatMap((loop) => loop.filter((one) => one.failure && !hasMovedOn(one)));
   };
-  const repeated = received.filter(
-    (one) => one.failure && (causes.has(one.failure.error) || isInFailedLoop(one)),
-  );
+  const levels = [...Map.groupBy(received, ({ isNested }) => isNested).values()];
+  const repeated = [...received.filter(isCause), ...levels.flatMap(inFailedLoops)];
   return new Set(repeated.map(({ order }) => order));
 }
 
@@ -55,12 +57,23 @@ export function findStepAfterFailure(
 ): { readonly failed: string; readonly later: string } | undefined {
   const causes = causesOf(error);
   const effects = received.filter(({ kind, failure }) => kind !== "message" && !failure);
-  for (const failed of received.filter(({ failure }) => failure && causes.has(failure.error))) {
-    const later = effects.find((one) => one.after >= failed.order && !isSameCall(one, failed));
-    if (later) return { failed: failed.name, later: later.name };
-  }
-  return undefined;
+  const isFollowed = isFollowedIn(effects);
+  const failed = received.find(
+    (one) => one.failure && causes.has(one.failure.error) && isFollowed(one),
+  );
+  const later = failed && effects.find((one) => follows(one, failed));
+  return later && { failed: failed.name, later: later.name };
 }
 
-const isSameCall = (a: ReceivedOutcome, b: ReceivedOutcome): boolean =>
-  a.name === b.name && a.kind === b.kind;
+/** Tests whether one of `outcomes` follows an outcome, without a pass over them for each test. */
+function isFollowedIn(outcomes: readonly ReceivedOutcome[]): (one: ReceivedOutcome) => boolean {
+  const [latest, ...others] = outcomes.toSorted((a, b) => b.after - a.after);
+  const latestOther = others.find((one) => latest && callOf(one) !== callOf(latest));
+  return (earlier) => [latest, latestOther].some((one) => one && follows(one, earlier));
+}
+
+/** Whether a call of another name was made after the handler had received `earlier`. */
+const follows = (one: ReceivedOutcome, earlier: ReceivedOutcome): boolean =>
+  one.after >= earlier.order && callOf(one) !== callOf(earlier);
+
+const callOf = ({ kind, name }: ReceivedOutcome): string => `${kind} ${name}`;

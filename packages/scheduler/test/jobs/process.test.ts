@@ -158,3 +158,24 @@ it("10 000 dropped handlers are collected, and keep no process alive", { timeout
   );
   expect([status, lines]).toEqual([0, ["true"]]);
 });
+
+it("kept handlers that hold more than the heap fit it, and keep no process alive", {
+  timeout: 120_000,
+}, () => {
+  const { status, lines } = run(
+    `
+    let waiting = 0;
+    const scheduler = schedulerOf(async ({ step, receive }) => {
+      const rows = Array(100_000).fill(0.5);
+      await Promise.all(Array.from({ length: 19 }, (_, i) => step("s" + i, () => i)));
+      await step("last", () => ++waiting);
+      await receive("go", { timeoutSeconds: 86_400 });
+      console.log(rows);
+    });
+    await scheduler.enqueueMany(Array.from({ length: 600 }, () => ({ work: "a" })));
+    await scheduler.runDue();
+    console.log(waiting);`,
+    isBun ? [] : ["--max-old-space-size=256"],
+  );
+  expect([status, lines]).toEqual([0, ["600"]]);
+});

@@ -131,7 +131,7 @@ export function keptHandlersContract(name: string, storeAt: StoreAt): void {
       await run();
       const { logs, progress, status } = await job();
       expect([status, progress, counts.invocations]).toEqual(["succeeded", 2, 1]);
-      expect(logs.map(({ text }) => text)).toEqual(["before", "after"]);
+      expect(logs?.map(({ text }) => text)).toEqual(["before", "after"]);
       expect((await client.job("mail"))?.result).toBe(1);
     });
 

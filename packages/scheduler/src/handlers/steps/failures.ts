@@ -5,6 +5,7 @@
 import { quote } from "@mesh/input";
 import { budgetOf, roundOf } from "@mesh/jobs/internal";
 import { PermanentError } from "../../errors/errors.ts";
+import { sumOf } from "../../model/collections.ts";
 import { lossesBehind } from "../../model/encoding/lost-values.ts";
 import { notesOf, type WorkState } from "../../model/job-state.ts";
 import {
@@ -38,6 +39,8 @@ import { copyError, decodeError, errorClasses, type Flaw, missingError } from ".
 
 /** The most failures of repeated calls that a Job stores, because a handler can repeat forever. */
 const MAX_REPEATS = 1_000;
+/** The size of a journal from which it takes no further failure, because a replay loads them all. */
+const MAX_JOURNAL_BYTES = 256 * 2 ** 20;
 
 type Received = readonly ReceivedOutcome[];
 
@@ -204,10 +207,16 @@ export function failuresOf(
     hasUnsaved,
     async save(): Promise<void> {
       const isRepeat = ({ repeat }: Failure): boolean => repeat > 0;
-      if (!unsaved.some(isRepeat) || [...saved, ...unsaved].filter(isRepeat).length <= MAX_REPEATS)
-        return save();
-      const limit = `a Job can repeat failed steps ${MAX_REPEATS} times`;
-      throw fatal(new PermanentError(`${limit}: repeat the work inside one step, or use retries`));
+      if (unsaved.some(isRepeat) && [...saved, ...unsaved].filter(isRepeat).length > MAX_REPEATS) {
+        const limit = `a Job can repeat failed steps ${MAX_REPEATS} times`;
+        throw fatal(
+          new PermanentError(`${limit}: repeat the work inside one step, or use retries`),
+        );
+      }
+      const bytes = sumOf(unsaved, ({ error }) => JSON.stringify(error).length);
+      if (bytes === 0 || journal.stored().bytes + bytes <= MAX_JOURNAL_BYTES) return save();
+      const limit = "the caught errors and results of a Job can have 256 MiB in all";
+      throw fatal(new PermanentError(`${limit}: catch an expected error inside its step`));
     },
     /**
      * Forgets the failures whose operations run again after the handler's error. A
