@@ -35,8 +35,9 @@ else {
 }
 
 function compare(names: readonly string[]): void {
-  const flags = [...process.execArgv, `--max-old-space-size=${HEAP_MB}`, import.meta.filename];
   for (const name of names) {
+    const heap = name === "waiting" ? [`--max-old-space-size=${HEAP_MB}`] : [];
+    const flags = [...process.execArgv, ...heap, import.meta.filename];
     for (const store of ["PostgreSQL", "SQLite"]) {
       const run = (): Figures =>
         JSON.parse(execFileSync(process.execPath, [...flags, name, store], { encoding: "utf8" }));

@@ -172,10 +172,10 @@ it("kept handlers that hold more than the heap fit it, and keep no process alive
       await receive("go", { timeoutSeconds: 86_400 });
       console.log(rows);
     });
-    await scheduler.enqueueMany(Array.from({ length: 600 }, () => ({ work: "a" })));
+    await scheduler.enqueueMany(Array.from({ length: 300 }, () => ({ work: "a" })));
     await scheduler.runDue();
     console.log(waiting);`,
-    isBun ? [] : ["--max-old-space-size=256"],
+    isBun ? [] : ["--max-old-space-size=128"],
   );
-  expect([status, lines]).toEqual([0, ["600"]]);
+  expect([status, lines]).toEqual([0, ["300"]]);
 });

@@ -87,8 +87,12 @@ export interface JobCache<Value> {
 /** The bytes that the heap may have, and that the heap and its buffers have. */
 export type ReadMemory = () => { readonly limit: number; readonly used: number };
 
+/** V8's limit includes up to this much for new objects, which no cached one can use. */
+const YOUNG_BYTES = 96 * 2 ** 20;
+
 function readMemory(): ReturnType<ReadMemory> {
-  const { heap_size_limit: limit, used_heap_size, external_memory } = getHeapStatistics();
+  const { heap_size_limit, used_heap_size, external_memory } = getHeapStatistics();
+  const limit = Math.max(heap_size_limit - YOUNG_BYTES, heap_size_limit / 4);
   return { limit, used: used_heap_size + external_memory };
 }
 
