@@ -394,10 +394,9 @@ function keeping(storeAt: StoreAt): void {
     await scheduler.retry("t");
     await run();
     const { steps } = await get("queue/jobs/t");
-    expect(steps.map(({ label, status = "" }: StepRow) => `${status} ${label}`.trim())).toEqual([
-      ...["quote", "undone hotel", "forgotten mail", "undone car"],
-      ...["hotel", "mail", "car", "pay"],
-    ]);
+    const rows = steps.map(({ label, status }: StepRow) => (status ? `${status} ${label}` : label));
+    expect(rows.slice(0, 4)).toEqual(["quote", "undone hotel", "forgotten mail", "undone car"]);
+    expect(rows.slice(4)).toEqual(["hotel", "mail", "car", "pay"]);
   });
 
   it("still masks what an error quotes of an undone or forgotten step", async () => {
