@@ -66,7 +66,7 @@ export interface Input {
  * `patched`, which writes as a step does.
  */
 export const CONTEXT_CALLS: Readonly<
-  Record<Exclude<FunctionsOf<HandlerContext>, "enqueue" | "enqueueMany" | "patched">, Behaviour | Wait>
+  Record<Exclude<FunctionsOf<HandlerContext>, `enqueue${string}` | "patched">, Behaviour | Wait>
 > = {
   step: { step: "before" },
   progress: { reports: true },

@@ -156,7 +156,7 @@ export const isFirstClaim = ({ record }: Execution): boolean =>
 export const snoozeOf = ({ snooze }: Execution): Unmet | undefined =>
   snooze?.status === "taken" ? undefined : snooze;
 
-/** Calls `run` in this execution's span, if the caller is in that of a kept handler's earlier one. */
+/** Calls `run` in this execution's span, if a kept handler is still in an earlier one. */
 export function inSpanOf<T>(execution: Execution, run: () => T): T {
   const { telemetry } = execution.runtime;
   return execution.first && telemetry?.within ? telemetry.within(execution, run) : run();

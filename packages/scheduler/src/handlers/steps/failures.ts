@@ -39,7 +39,7 @@ import { copyError, decodeError, errorClasses, type Flaw, missingError } from ".
 
 /** The most failures of repeated calls that a Job stores, because a handler can repeat forever. */
 const MAX_REPEATS = 1_000;
-/** The size of a journal from which it takes no further failure, because a replay loads them all. */
+/** A larger journal takes no further failure, because a replay loads them all. */
 const MAX_JOURNAL_BYTES = 256 * 2 ** 20;
 
 type Received = readonly ReceivedOutcome[];

@@ -16,7 +16,7 @@ import type { Node } from "./promise-graph.ts";
 import { type PendingOperation, pendingOf, removePending, type StepsState } from "./state.ts";
 import type { StoredJournal } from "./stored-journal.ts";
 
-/** A handler with fewer calls is replayed, which costs it less than a round trip. Tests lower it. */
+/** A handler with fewer calls is replayed, which costs less than a round trip. Tests lower it. */
 export const keeping = { minCalls: 20 };
 
 /** The estimated size in memory of a call that a handler has made, without its result. */

@@ -98,7 +98,7 @@ export interface Loop {
   /** The last outcome that the handler has received, and the highest sequence number of any. */
   last?: PendingOperation;
   lastHanded: number;
-  /** The sequence number of the last replayed outcome, until the handler gets that of a new wait. */
+  /** The sequence number of the last replayed outcome, until a wait has a new one. */
   lastReplayed: number | undefined;
   /** The last outcome that the handler had received when the Job began to wait, or -1. */
   readonly reportedUpTo: number;
@@ -142,8 +142,8 @@ export interface Loop {
 }
 
 /**
- * The state of all operations of a handler. `close.ts` owns the mutable fields, and `kept.ts` resets
- * them for the next execution.
+ * The state of all operations of a handler. `close.ts` owns the mutable fields, and `kept.ts`
+ * resets them for the next execution.
  */
 export interface StepsState {
   readonly execution: Execution;

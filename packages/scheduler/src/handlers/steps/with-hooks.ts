@@ -79,8 +79,8 @@ let stopHooks: (() => void) | undefined;
 /** The reaction whose callback is running. */
 let current: HookedNode | undefined;
 /**
- * `current` if it has resumed a known async function, and its callback has since made no promise but
- * those of operations. No other async function can be running then, which saves reading the stack.
+ * `current` if it has resumed a known async function, which has since made only the promises of
+ * operations. No other async function can be running then, which saves reading the stack.
  */
 let resumed: HookedNode | undefined;
 /** The promises of the async functions that have begun in this callback, and not awaited yet. */

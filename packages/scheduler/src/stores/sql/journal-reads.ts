@@ -143,7 +143,8 @@ function readStatements(dialect: SqlDialect) {
           and (d.kind = 'step' or octet_length(d.value) <= ${MAX_ROW_OUTCOME_BYTES})
           then d.value end as value
       from ${data} d ${indexedBy("job_data_journal")}
-      where ${ofJob} and d.kind || '' in ('outcome', 'step') and d.${seq} >= (select seq from anchor)
+      where ${ofJob} and d.kind || '' in ('outcome', 'step')
+        and d.${seq} >= (select seq from anchor)
         and (d.kind = 'step' or substr(d.name, 1, length($4)) = $4)
       order by d.${seq}
       ${INDEX_ORDER}`,

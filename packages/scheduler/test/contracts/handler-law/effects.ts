@@ -169,7 +169,24 @@ export function effectsOf(program: Program, host: Host) {
     ...blocks.filter(({ at }) => at <= end),
   ];
 
-  return { runsUntil, notes, point, effect, got, guard };
+  const undone: unknown[] = [];
+  const undo = ({ result }: { result: unknown }): void => void undone.push(result);
+
+  /** Each step whose result the handler has got is undone, and after the steps that followed it. */
+  const undoProblems = (isExpected: boolean): string[] => {
+    if (!isExpected) return undone.map((label) => `${label} was undone`);
+    const stored = runs.filter(
+      ({ state, throws, isChild }) => state === "final" && !throws && !isChild,
+    );
+    return stored.flatMap(({ label, followers = [] }) => {
+      const index = undone.indexOf(label);
+      if (index < 0) return `${label} was not undone`;
+      const late = followers.filter((one) => undone.indexOf(one.label) > index);
+      return late.map((one) => `${label} was undone before ${one.label}`);
+    });
+  };
+
+  return { runsUntil, notes, point, effect, got, guard, undo, undoProblems };
 }
 
 /** Whether the text shows an error without a label, which no step of the program has thrown. */

@@ -25,7 +25,7 @@ import {
   Unlisted,
 } from "./effects.ts";
 import type { History } from "./oracle.ts";
-import { MAX_DURATION, messagesOf, type Program, STARTS_AT } from "./programs.ts";
+import { MAX_DURATION, messagesOf, nodesOf, type Program, STARTS_AT } from "./programs.ts";
 import { sourceOf } from "./source.ts";
 
 /** A scheduler with a virtual clock, in milliseconds. */
@@ -50,6 +50,7 @@ export type Deploy = (service: {
 export interface Execution extends History {
   /** The interruptions that took place. */
   readonly notes: readonly string[];
+  readonly undoProblems: readonly string[];
 }
 
 /** More runs of one handler than this are an endless loop. */
@@ -93,10 +94,10 @@ export async function execute(program: Program, deploy: Deploy): Promise<Executi
     await calls.cancel(earlier.id);
   }
   await calls.enqueue({ work: "parent", id, input: [], delaySeconds: STARTS_AT, backoffLimit: 3 });
-  for (const { name, value, at } of messagesOf(program)) {
+  for (const { name, key, value, at } of messagesOf(program)) {
     await advance(at);
     if (await isFinished()) break;
-    await calls.send(id, name, value);
+    await calls.send(id, name, value, { key });
   }
   const advanceFurther = () => advance((driver.now() - origin) / 1000 + 2 * MAX_DURATION);
   for (let round = 0; round < 30 && !(await isFinished()); round++) await advanceFurther();
@@ -107,7 +108,8 @@ export async function execute(program: Program, deploy: Deploy): Promise<Executi
   const { at, error } = lastEnd();
   const ends = { succeeded: `${at}: returns ${job?.result}`, failed: `${at}: throws ${error}` };
   const end = Reflect.get(ends, `${job?.status}`) ?? `is ${job?.status}`;
-  return { runs: effects.runsUntil(at), notes: effects.notes, end };
+  const undoProblems = effects.undoProblems(program.hasUndo && job?.status !== "succeeded");
+  return { runs: effects.runsUntil(at), notes: effects.notes, undoProblems, end };
 }
 
 /** The test scheduler, on which a pause stands for the absence of workers. It is one process. */
@@ -224,7 +226,7 @@ function errorsIn(value: unknown): object[] {
 }
 
 /** The handler of the program and those of its children. */
-function workOf(program: Program, { effect, got, guard }: Effects, host: Host) {
+function workOf(program: Program, { effect, got, guard, undo }: Effects, host: Host) {
   let lastEnd: { readonly at?: number; readonly error?: string } = {};
   let resumptions = 0;
   const globals = { setImmediate, setTimeout, PermanentError, ChildFailedError, Unlisted, guard };
@@ -273,8 +275,10 @@ function workOf(program: Program, { effect, got, guard }: Effects, host: Host) {
     handler: ({ input }: HandlerContext<string>) =>
       effect(input, "", { ...options, isChild: true })(),
   });
+  const steps = nodesOf(program.body).filter((node) => node.kind === "step");
+  const undoes = program.hasUndo ? Object.fromEntries(steps.map(({ name }) => [name, undo])) : {};
   const newWork = () => ({
-    parent: { handler: newHandler(), errors: [Outage] },
+    parent: { handler: newHandler(), errors: [Outage], undo: undoes },
     succeeds: child({}),
     fails: child({ throws: PermanentError }),
   });

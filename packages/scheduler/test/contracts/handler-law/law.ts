@@ -1,5 +1,5 @@
 import * as fc from "fast-check";
-import { describe, it, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { keeping } from "../../../src/handlers/steps/kept.ts";
 import { isBun } from "../../support/runtime.ts";
 import { type Deploy, type Execution, execute } from "./execute.ts";
@@ -38,6 +38,7 @@ export function handlerLaw(
       const allowed = allowedHistories(program);
       fc.pre(allowed !== undefined);
       const actual = await execute(program, deploy);
+      expect(actual.undoProblems).toEqual([]);
       if (!allowed.some((history) => matches(actual, history))) {
         fc.pre(!racesPause(program));
         throw new Error(explain(actual, allowed));
@@ -84,6 +85,7 @@ const STOPPED_IN_PLAIN_AWAIT: Program = {
   allowanceEndsAfter: null,
   changesProcess: false,
   workers: [0],
+  hasUndo: false,
 };
 
 const STOPPED_IN_RACE: Program = {
@@ -174,7 +176,7 @@ function printable(program: Program) {
       `\n// The Job starts at ${STARTS_AT} seconds.`,
       ...(outage ? [`// No worker runs from ${outage.from} to ${outage.to}.`] : []),
       `// ${JSON.stringify(circumstances)}`,
-      ...messagesOf(program).map(({ name, value, at }) => `// ${at}: send("${name}", "${value}")`),
+      ...messagesOf(program).map((message) => `// send ${JSON.stringify(message)}`),
       `${sourceOf(program)}\n`,
     ].join("\n");
   return { program, [fc.toStringMethod]: text };

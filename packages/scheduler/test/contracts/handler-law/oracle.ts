@@ -439,15 +439,19 @@ function runStep(world: World, step: Step, scope: Scope, settle: Settle): void {
   else waitUntil(dueAt);
 }
 
-function runReceive(world: World, call: Receive, { groups, lostAt }: Scope, settle: Settle): void {
+function runReceive(world: World, call: Receive, scope: Scope, settle: Settle): void {
+  const { groups, lostAt } = scope;
+  const keys = [undefined, (call.isShared || scope.key !== "") && call.name + scope.key];
   const mailbox = mailboxOf(call);
   const dueAt = noteEvent(world, world.now + call.timeout);
-  const oldest = () => world.unread.find(({ name, at }) => name === mailbox && at < dueAt);
+  const oldest = () =>
+    world.unread.find(({ name, key, at }) => name === mailbox && keys.includes(key) && at < dueAt);
   const proceed = (): void => {
     const message = oldest();
     if (message) {
-      // The law does not say which of two waiting calls gets a message.
-      world.isOpen ||= liveWaits(world).some((other) => other.mailbox === mailbox);
+      // The law does not say which of two waiting calls gets a message without a key.
+      world.isOpen ||=
+        message.key === undefined && liveWaits(world).some((other) => other.mailbox === mailbox);
       world.unread.splice(world.unread.indexOf(message), 1);
     }
     settle({ text: message?.value ?? "undefined" });

@@ -20,6 +20,8 @@ export interface Program {
   readonly changesProcess: boolean;
   /** The workers that take turns, each with the handlers that it has kept. Null is a new one. */
   readonly workers: readonly (number | null)[];
+  /** Whether each step has an `undo` function. */
+  readonly hasUndo: boolean;
 }
 
 export interface Interruption {
@@ -88,7 +90,8 @@ export interface Receive {
   /** Whether it reads the messages named `shared`, with its own name as the key. */
   readonly isShared: boolean;
   readonly timeout: number;
-  readonly sends: readonly { readonly at: number }[];
+  /** A message with `turn` has the key of the call in that turn of a loop, or outside any loop. */
+  readonly sends: readonly { readonly at: number; readonly turn?: "" | ".0" | ".1" | null }[];
 }
 
 export interface Children {
@@ -103,6 +106,7 @@ type Caught = "Error" | "TypeError" | "PermanentError" | "ChildFailedError";
 
 export interface Message {
   readonly name: string;
+  readonly key: string | undefined;
   readonly value: string;
   readonly at: number;
 }
@@ -113,7 +117,12 @@ export const mailboxOf = ({ isShared, name }: Receive): string => (isShared ? "s
 export function messagesOf(program: Program): Message[] {
   const receives = nodesOf(program.body).filter((node) => node.kind === "receive");
   return receives
-    .flatMap((call) => call.sends.map(({ at }) => ({ name: mailboxOf(call), value: `m${at}`, at })))
+    .flatMap((call) =>
+      call.sends.map(({ at, turn = null }) => {
+        const key = turn === null ? undefined : call.name + turn;
+        return { name: mailboxOf(call), key, value: `m${at}`, at };
+      }),
+    )
     .sort((a, b) => a.at - b.at);
 }
 
@@ -186,13 +195,18 @@ const triedStep = oneOf(
   [4, fc.record<Step>(triesFields)],
   [1, fc.record<Step>({ ...triesFields, delay: duration })],
 );
+const turn = oneOf(
+  [6, is(null)],
+  [3, is("" as const)],
+  [1, fc.constantFrom(".0" as const, ".1" as const)],
+);
 const receiveWith = (at: fc.Arbitrary<number>, minSends: number) =>
   fc.record<Receive>({
     kind: is("receive"),
     name: is("r"),
     isShared: fc.boolean(),
     timeout: duration,
-    sends: listOf(fc.record({ at }), minSends, 2),
+    sends: listOf(fc.record({ at, turn }), minSends, 2),
   });
 const receive = receiveWith(oneOf([1, fc.nat(2)], [1, fc.nat(9)]), 0);
 /** Its messages come around its timeout, if it is the first call. */
@@ -264,6 +278,7 @@ const circumstances = {
   interruptions: is([]),
   earlierJob: fc.constantFrom(null, "waited" as const, "usedUpAllowance" as const),
   allowanceEndsAfter: fc.option(fc.nat(3), { freq: 2 }),
+  hasUndo: fc.boolean(),
   changesProcess: oneOf([3, is(false)], [1, is(true)]),
   workers: listOf(oneOf<number | null>([6, fc.nat(2)], [1, is(null)]), 1, 7),
 };
