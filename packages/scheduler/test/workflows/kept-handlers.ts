@@ -61,11 +61,16 @@ export function keptHandlersContract(name: string, storeAt: StoreAt): void {
         await manySteps(context);
         const backoff = { kind: "Constant", delaySeconds: 5 } as const;
         const call = () => Promise.reject(new Error(`try ${++tries}`));
-        return context.step("call", call, { backoffLimit: 4, backoff }).catch(String);
+        const result = context.step("call", call, { backoffLimit: 4, backoff }).catch(String);
+        // The first try is then stored before the last outcome that the first worker knows.
+        await context.step("other", () => 1, { delaySeconds: 1 });
+        return result;
       };
       const { worker, job } = jobOn(storeAt);
       const workers = [worker(handler), worker(handler)];
-      for (let i = 0; i < 8; i += 1) await workers[i % 2]?.run(5);
+      await workers[0]?.run();
+      await workers[0]?.run(1);
+      for (let i = 1; i < 8; i += 1) await workers[i % 2]?.run(5);
       expect([tries, (await job()).result]).toEqual([5, "Error: try 5"]);
     });
 
