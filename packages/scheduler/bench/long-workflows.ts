@@ -77,31 +77,35 @@ function worldOf(store: string) {
   };
 }
 
-/** A turn has a step of 1 kB and a child. Each worker in turn is the only one to run for a turn. */
+/** A turn has a step of 1 kB and a child. */
 async function turns(world: World, count: number): Promise<Figures> {
-  const times: number[] = [];
-  const agent = async ({ step, children, receive }: HandlerContext): Promise<void> => {
-    for (let turn = 0; ; turn += 1) {
-      const key = `${turn}`;
-      await step("model", () => "x".repeat(1_000), { key });
-      await children("tool", [{ work: "tool" }], { key });
-      await receive("next", { ...DAY, key });
-    }
-  };
-  const workers = Array.from({ length: count }, () => world.schedulerOf({ agent, tool() {} }));
+  const starts: number[] = [];
+  const turnsByWorker = Array.from({ length: count }, () => 0);
+  const agentOn =
+    (worker: number) =>
+    async ({ step, children }: HandlerContext): Promise<void> => {
+      const model = (): string => {
+        starts.push(performance.now());
+        turnsByWorker[worker] = (turnsByWorker[worker] ?? 0) + 1;
+        return "x".repeat(1_000);
+      };
+      for (let turn = 0; turn <= 2_050; turn += 1) {
+        await step("model", model, { key: `${turn}` });
+        await children("tool", [{ work: "tool" }], { key: `${turn}` });
+      }
+    };
+  for (const worker of turnsByWorker.keys())
+    await world.schedulerOf({ agent: agentOn(worker), tool() {} }).start();
   const client = world.schedulerOf({});
-  const { id } = await client.enqueue({ work: "agent" });
-  for (let turn = 0; turn < 2_050; turn += 1) {
-    const start = performance.now();
-    await workers[turn % count]?.runDue();
-    const { isLate } = await client.send(id, "next", true, { key: `${turn}` });
-    times.push(performance.now() - start);
-    if (isLate) throw new Error(`turn ${turn} was not waiting`);
-  }
-  const { steps = [] } = (await client.job(id)) ?? {};
-  if (steps.length < 3 * 2_049) throw new Error(`the Job has only ${steps.length} calls`);
-  const [early, late] = [median(times.slice(150, 250)), median(times.slice(1_950))];
-  return { "ms at turn 200": early, "ms at turn 2000": late, ratio: late / early };
+  await client.waitFor((await client.enqueue({ work: "agent" })).id, { timeoutSeconds: 600 });
+  const msAround = (turn: number): number =>
+    ((starts[turn + 50] as number) - (starts[turn - 50] as number)) / 100;
+  return {
+    "ms at turn 200": msAround(200),
+    "ms at turn 2000": msAround(2_000),
+    ratio: msAround(2_000) / msAround(200),
+    "share of the busiest worker": Math.max(...turnsByWorker) / starts.length,
+  };
 }
 
 /** Replays 10 000 steps in a worker that has read them, and in a new one. */
@@ -116,11 +120,11 @@ async function replay(world: World): Promise<Figures> {
   };
   const first = world.schedulerOf({ handler });
   const { id } = await first.enqueue({ work: "handler" });
-  for (let run = 0; run < 20; run += 1) {
-    await (run < 15 ? first : world.schedulerOf({ handler })).runDue();
+  for (let run = 0; run < 12; run += 1) {
+    await (run < 9 ? first : world.schedulerOf({ handler })).runDue();
     await first.promote(id);
   }
-  const [known, cold] = [median(times.slice(5, 15)), median(times.slice(15))];
+  const [known, cold] = [median(times.slice(4, 9)), median(times.slice(9))];
   return { "µs a call": known, "µs with the read": cold };
 }
 
