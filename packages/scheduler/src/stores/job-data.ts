@@ -13,7 +13,7 @@ import type { FormerKind } from "../model/undo-plan.ts";
  */
 export interface JobDataEntry {
   readonly kind:
-    | ("step" | "progress" | "log" | "attempts" | "outcome" | "message" | "dependent")
+    | ("step" | "progress" | "log" | "attempts" | "outcome" | "message" | "dependent" | "stream")
     | FormerKind;
   readonly name: string;
   /** JSON. */

@@ -35,6 +35,7 @@ import type {
 import type { MonitorStore } from "./monitor.ts";
 import type { NewsListener, PeerChannel, StoreWarning } from "./notifications.ts";
 import type { SettingStore } from "./settings.ts";
+import type { StreamStore } from "./streams.ts";
 import type { SweepStore } from "./sweeps.ts";
 import type { Mailbox, WaitStore } from "./waits.ts";
 import type { WakeStore } from "./wakes.ts";
@@ -65,6 +66,7 @@ export interface WriteStore extends Store {
   readonly manage: Pick<ManageStore, "scan">;
   readonly jobData: JobDataStore;
   readonly waits: WaitStore;
+  readonly streams: StreamStore;
   readonly mailbox: Mailbox;
   readonly wakes: WakeStore;
   readonly ends: JobEnds;

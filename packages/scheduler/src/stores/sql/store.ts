@@ -17,6 +17,7 @@ import { sqlMonitor } from "./monitor.ts";
 import { retentionMethods } from "./retention.ts";
 import { pauseMethods, scheduleMethods, scheduleSyncCalls } from "./schedules.ts";
 import { sqlSettings } from "./settings.ts";
+import { sqlStreams } from "./streams.ts";
 import { sqlSweeps } from "./sweeps.ts";
 import { sqlWaits } from "./waits.ts";
 import { sqlWakes } from "./wakes.ts";
@@ -70,6 +71,7 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): SqlStore {
     ...jobs,
     flow: sqlFlow(database, driver),
     waits: sqlWaits(database),
+    streams: sqlStreams(database),
     mailbox: sqlMailbox(database, wakes),
     wakes,
     jobData: sqlJobData(database, driver),

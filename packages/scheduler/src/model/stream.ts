@@ -1,0 +1,44 @@
+// The stored format of a Job's stream: entries of the kind `stream`, each with one batch of items.
+// The items of a Job are numbered from 1, without gaps, and a batch is named after its last number.
+
+import type { Outcome } from "./values.ts";
+
+export const MAX_STREAM_VALUE_BYTES = 64 * 1024;
+/** The most that the batches of one Job can have. */
+export const MAX_STREAM_BYTES = 64 * 2 ** 20;
+
+/**
+ * The code that has emitted an item. Outside any step there is no `step`, and `key` tells the
+ * stretches between the handler's calls apart.
+ */
+export interface StreamSource {
+  readonly step?: string | undefined;
+  readonly key?: string | undefined;
+}
+
+/** An encoded value, or null for a reset: its source runs again, so its earlier values are void. */
+export type StreamItem = Outcome | null;
+
+/** The value of a stored batch. */
+export interface StreamBatch {
+  /** The size of this batch and of all earlier ones. */
+  readonly bytes: number;
+  /** Consecutive items of one source each. */
+  readonly runs: readonly (StreamSource & { readonly items: readonly StreamItem[] })[];
+}
+
+export interface NumberedItem extends StreamSource {
+  readonly number: number;
+  readonly item: StreamItem;
+}
+
+/** The names of batches sort as their numbers do. */
+export const batchNameOf = (lastNumber: number): string => `${lastNumber}`.padStart(10, "0");
+
+/** The items of a stored batch, oldest first. */
+export function itemsOf(batch: { readonly name: string; readonly value: string }): NumberedItem[] {
+  const { runs }: StreamBatch = JSON.parse(batch.value);
+  const all = runs.flatMap(({ step, key, items }) => items.map((item) => ({ step, key, item })));
+  const first = Number(batch.name) - all.length + 1;
+  return all.map((one, index) => ({ ...one, number: first + index }));
+}
