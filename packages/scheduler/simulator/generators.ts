@@ -204,7 +204,7 @@ const limitFields: Generators<FlowLimits> = {
 const limits = some(limitFields, 0.4);
 
 // No simulated handler catches an error of a class of its own, or has `undo` or a contract.
-type Unused = "errors" | "result" | "progress" | "messages" | "~contract" | "undo";
+type Unused = "errors" | "result" | "progress" | "stream" | "messages" | "~contract" | "undo";
 
 const definition = some<Omit<Definition, Unused>>(
   {

@@ -61,12 +61,14 @@ export interface Input {
   readonly call?: string;
 }
 
-/**
- * The behaviour that makes a handler call each function of its context but `enqueue*`, and
- * `patched`, which writes as a step does.
- */
+type WrittenAsSteps = "patched" | "emit";
+
+/** The behaviour that makes a handler call each function of its context but those and `enqueue*`. */
 export const CONTEXT_CALLS: Readonly<
-  Record<Exclude<FunctionsOf<HandlerContext>, `enqueue${string}` | "patched">, Behaviour | Wait>
+  Record<
+    Exclude<FunctionsOf<HandlerContext>, `enqueue${string}` | WrittenAsSteps>,
+    Behaviour | Wait
+  >
 > = {
   step: { step: "before" },
   progress: { reports: true },

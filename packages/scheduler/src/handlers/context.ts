@@ -68,6 +68,7 @@ function functionsOf(first: Execution): Functions {
     children: (name, jobs, options) => stepsOf(latestOf(first)).children(name, jobs, options),
     receive: (name, options) => stepsOf(latestOf(first)).receive(name, options),
     patched: (name, options) => stepsOf(latestOf(first)).patched(name, options),
+    emit: (value) => stepsOf(latestOf(first)).emit(value),
     enqueue: (job, options) => enqueueFrom(latestOf(first), "enqueue", job, options),
     enqueueMany: (jobs, options) => enqueueFrom(latestOf(first), "enqueueMany", jobs, options),
     progress: (value) => reporterOf(latestOf(first)).progress(parseNow(first, "progress", value)),
@@ -223,6 +224,9 @@ function snooze(execution: Execution, options: Parameters<Functions["snooze"]>[0
 async function complete(execution: Execution, options: CompleteOptions): Promise<never> {
   const steps = stepsOf(execution);
   if (steps.isInert() || steps.isSuspended()) return refuseInTransaction("complete");
+  // A reader stops at the Job's end, so the stream must be stored first.
+  const flushing = steps.flushStream();
+  if (flushing) await flushing;
   const checked = isPlainMap(options)
     ? { ...options, result: parseNow(execution, "result", options.result) }
     : options;

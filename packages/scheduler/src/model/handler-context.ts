@@ -54,6 +54,11 @@ export interface HandlerContext<Input = unknown> extends JobContext<Input> {
     name: string,
     options: ReceiveOptions,
   ) => Promise<Stored<T> | undefined>;
+  /**
+   * Appends a value of up to 64 KiB to the Job's stream, which `watch` reads. It resolves once the
+   * value is buffered, and the value is stored before its step's result or the Job's end.
+   */
+  emit(this: void, value: unknown): Promise<void>;
   /** False if the Job had passed this point before a deploy added this call, and true otherwise. */
   readonly patched: (name: string, options?: PatchOptions) => Promise<boolean>;
 }

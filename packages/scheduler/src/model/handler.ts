@@ -147,6 +147,8 @@ export interface WorkDefinition<Input = unknown, Result = unknown, Given = Input
   readonly result?: InputSchema | undefined;
   /** Checks each value of `progress`, and must be synchronous. Its output is stored. */
   readonly progress?: InputSchema | undefined;
+  /** The same for each value of `emit`. */
+  readonly stream?: InputSchema | undefined;
   /**
    * The messages that the handler can `receive`, by name. `send` checks them, and the worker
    * again. The handler gets the output.

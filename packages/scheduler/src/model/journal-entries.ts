@@ -11,9 +11,9 @@ import type { Outcome } from "./values.ts";
 
 /**
  * Matches the names of internal journal entries (due times, race winners, errors, tries,
- * quoted data), which are not steps.
+ * quoted data, marks of `emit`), which are not steps.
  */
-export const BOOKKEEPING = / \((due|race|error|tries|quoted) [\w-]{16}\)$/;
+export const BOOKKEEPING = / \((due|race|error|tries|quoted|emit) [\w-]{16}\)$/;
 
 /** Matches the name of an entry with the data of other Jobs that their errors have quoted. */
 export const QUOTED = / \(quoted [\w-]{16}\)$/;
@@ -88,6 +88,12 @@ export interface Tries {
     readonly retryAt?: Instant | undefined;
   }[];
 }
+
+/** Matches the name of the entry that says that a step, or code outside steps, has emitted. */
+export const EMITTED = / \(emit [\w-]{16}\)$/;
+
+/** Its value is the number of items that the Job's stream had before. */
+export const emitName = (source: string): string => storedName("emit", source);
 
 export const triesName = (step: string): string => storedName("tries", step);
 

@@ -7,7 +7,7 @@ export const LABEL_LENGTH = 160;
 
 /** A readable name that only these parts have. It is stored, so its derivation must not change. */
 export function storedName(
-  kind: "key" | "due" | "race" | "error" | "tries" | "quoted",
+  kind: "key" | "due" | "race" | "error" | "tries" | "quoted" | "emit",
   ...parts: readonly string[]
 ): string {
   const digest = hash("sha256", JSON.stringify(parts), "base64url");

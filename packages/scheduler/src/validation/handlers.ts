@@ -84,6 +84,7 @@ function definition(value: unknown, pointer: string, problems: Diagnostic[]): vo
     input: schema,
     result: schema,
     progress: schema,
+    stream: schema,
     messages,
     middleware: listOf(callable),
     errors: errorClasses,

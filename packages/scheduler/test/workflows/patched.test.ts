@@ -31,6 +31,18 @@ it("a failure is not taken as handled because patched has followed it", async ()
   expect([(await test.waitFor(id)).status, calls]).toEqual(["succeeded", 2]);
 });
 
+it("a new Job gets true after a retry, although its catch block has stored a step", async () => {
+  const { test } = schedulerOf(async ({ step, patched, attempt }) => {
+    await step("pay", () => attempt > 1 || Promise.reject(new Error("no"))).catch(async (error) => {
+      await step("alert", () => {});
+      throw error;
+    });
+    return patched("p");
+  });
+  const { id } = await test.enqueue({ work: "a", backoffLimit: 1 });
+  expect((await test.waitFor(id)).result).toBe(true);
+});
+
 it.each<[string, Handler, RegExp]>([
   ["inside a step", ({ step, patched }) => step("s", () => patched("p")), /inside a step: move/],
   // @ts-expect-error A key is a string.

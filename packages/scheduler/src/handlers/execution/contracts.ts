@@ -1,4 +1,4 @@
-// Validates values in the worker against a definition's schemas `result`, `progress` and
+// Validates values in the worker against a definition's schemas `result`, `progress`, `stream` and
 // `messages`.
 
 import { quote } from "@mesh/input";
@@ -53,12 +53,12 @@ function reported(execution: Execution, json: string): string {
 }
 
 /**
- * Validates a value for `progress` or `complete`, and returns the schema's output. Throws if it is
- * invalid. The schema must be synchronous, because neither call can await it.
+ * Validates a value for `progress`, `emit` or `complete`, and returns the schema's output. Throws if
+ * it is invalid. The schema must be synchronous, because the caller may change the value next.
  */
 export function parseNow(
   execution: Execution,
-  field: "progress" | "result",
+  field: "progress" | "result" | "stream",
   value: unknown,
 ): unknown {
   const schema = definitionOf(execution)?.[field];
@@ -67,7 +67,7 @@ export function parseNow(
   const output = parseValue(schema, { work, field, value }, invalid);
   if (!(output instanceof Promise)) return output;
   output.catch(() => {});
-  const call = field === "result" ? "complete" : field;
+  const call = { result: "complete", progress: "progress", stream: "emit" }[field];
   throw new PermanentError(`${call} needs a synchronous schema as the ${field} of ${work}`);
 }
 

@@ -79,7 +79,7 @@ export interface Supervisor {
 }
 
 /** The steps and waits of an execution. `handlers/steps` implements them. */
-export interface Steps extends Pick<HandlerContext, "children" | "receive" | "patched"> {
+export interface Steps extends Pick<HandlerContext, "children" | "receive" | "patched" | "emit"> {
   step(name: string, run: (context: StepContext) => unknown, options?: StepOptions): Promise<never>;
   /** Whether the handler can change nothing: it is dropped, or a `fatal` error has failed it. */
   isInert(): boolean;
@@ -89,6 +89,8 @@ export interface Steps extends Pick<HandlerContext, "children" | "receive" | "pa
   hold(): Promise<never>;
   /** Whether a step is running, or its result is being stored. */
   isWorking(): boolean;
+  /** Stores the values that have been emitted. Undefined if none is left to store. */
+  flushStream(): Promise<void> | undefined;
   /** Whether the Job is about to wait. */
   isSuspended(): boolean;
   /** Whether the running code has already run before the Job's last wait. */

@@ -49,6 +49,8 @@ export async function close(
   if (state.hasReturned ? workingOf(state).some(isWanted) : outcomes.pending.size > 0)
     await waitAtMost(untilIdle("closing"), MAX_ABANDONED_MS);
   const unfinished = workingOf(state).filter(isWanted).map(unfinishedError);
+  // A value that nothing awaits may still be refused. An error of the store is met again below.
+  await state.emitter?.flush()?.catch(() => undefined);
   const ignored = [...(await outcomes.rejections.close()), ...unfinished];
   state.phase = "closed";
   const hadInstanceTests = releaseInstanceTests(execution);
@@ -65,6 +67,7 @@ export async function close(
   const unmet = loop.suspendedFor;
   const error = lateError ? { errors: [lateError, ...own] } : thrown.error;
   try {
+    await state.emitter?.flush();
     if (!lateError && unmet) await failures?.save();
     else if (!isRateLimit && isStopping(state)) await failures?.save();
     else if (ending || lateError) {

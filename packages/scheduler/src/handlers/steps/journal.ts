@@ -21,7 +21,7 @@ import type { JobDataEntry } from "../../stores/job-data.ts";
 import { type AwaitedFacts, type JournalRow, MAX_ROW_OUTCOME_BYTES } from "../../stores/waits.ts";
 import { entryWriterOf } from "../execution/entry-writes.ts";
 import { fatal, leaseLost } from "../execution/errors.ts";
-import { type Execution, isFirstClaim, stateOf } from "../execution/execution.ts";
+import { type Execution, isFirstClaim, type Steps, stateOf } from "../execution/execution.ts";
 import { duringOutage } from "../execution/outage.ts";
 import { takeJournal } from "./job-cache.ts";
 import { addRow, emptyJournal, entryIn, type StoredJournal } from "./stored-journal.ts";
@@ -165,21 +165,31 @@ export function tooManyCalls(): Error {
   return fatal(new PermanentError(`${limit}: do more in each step, or split the Job`));
 }
 
+/** Its writes wait for the values that have been emitted, which no replay would emit again. */
 export function operationJournalOf(
   execution: Execution,
   journal: Journal,
   call: string,
   origin: Origin,
-  failures: Pick<OperationJournal, "isFinal" | "repeat">,
+  {
+    flushStream,
+    ...failures
+  }: Pick<OperationJournal, "isFinal" | "repeat"> & Pick<Steps, "flushStream">,
 ): OperationJournal {
+  const afterStream = (save: () => Promise<void>): Promise<void> =>
+    flushStream()?.then(save) ?? save();
+  const saveOutcome: Journal["saveOutcome"] = (...given) =>
+    afterStream(() => journal.saveOutcome(...given));
   const save: Journal["save"] = (name, json, fields, write) => {
     const bookkeeping = name !== call && {
       ...roundOf(stateOf(execution)),
       origin: { ...origin, call },
     };
-    return journal.save(name, json, { ...fields, origin, ...bookkeeping }, write);
+    return afterStream(() =>
+      journal.save(name, json, { ...fields, origin, ...bookkeeping }, write),
+    );
   };
-  return { ...journal, save, ...failures };
+  return { ...journal, save, saveOutcome, ...failures };
 }
 
 /**
@@ -246,7 +256,8 @@ export async function saveEntry(
       isSameJob(stored, record) &&
       currentTask(readJob(stored)).id === currentTask(readJob(record)).id &&
       !isStartedAnew(readJob(record), readJob(stored));
-    if (!isOwn) throw fatal(leaseLost(`the step ${quote(entry.name)} was not stored`));
+    const what = entry.kind === "stream" ? "an emitted value" : `the step ${quote(entry.name)}`;
+    if (!isOwn) throw fatal(leaseLost(`${what} was not stored`));
     record = stored;
   }
 }

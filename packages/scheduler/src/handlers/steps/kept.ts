@@ -99,7 +99,8 @@ function resume(kept: Kept, execution: Execution, added: readonly StoredOperatio
   const lastReplayed = last?.position?.order ?? 0;
   const cleared = { suspendedFor: undefined, halt: undefined, lastPoll: undefined };
   Object.assign(loop, newLoop(execution.record), cleared, { lastHanded, lastReplayed });
-  Object.assign(state, { execution, phase: "running", childWaits: undefined, receiver: undefined });
+  const shared = { childWaits: undefined, receiver: undefined, emitter: undefined };
+  Object.assign(state, { execution, phase: "running" }, shared);
   if (last) last.isReplayed = true;
   noteStored(state, added);
   if (needsInstanceTests) holdInstanceTests(execution);

@@ -4,7 +4,7 @@
 
 import type { Instant } from "@mesh/input";
 import { isCurrentRound } from "@mesh/jobs/internal";
-import { notesOf } from "../../model/job-state.ts";
+import { notesOf, readJob } from "../../model/job-state.ts";
 import type { Position } from "../../model/journal-entries.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
 import { afterMicrotasks, nextIteration, realTimers } from "../../model/real-timers.ts";
@@ -60,6 +60,7 @@ export const newLoop = (record: JobRecord): Loop => ({
   lastHanded: 0,
   lastReplayed: 0,
   reportedUpTo: notesOf(record).reportedUpTo ?? -1,
+  wasUnwatched: record.history !== undefined && readJob(record).job.snooze?.reason === NOT_WATCHED,
   rejectedCalls: 0,
   startedAt: realTimers.now(),
   hasCaughtUp: record.history === undefined,
@@ -367,8 +368,7 @@ async function persistWaits(state: StepsState): Promise<void> {
   };
   // An earlier execution without promise tracking may have missed a race and stored a wrong end
   // time, so its stored times are not trusted.
-  const wasWatched = stateOf(state.execution).job.snooze?.reason !== NOT_WATCHED;
-  const isKnown = wasWatched && (loop.last === undefined || loop.last.isReplayed === true);
+  const isKnown = !loop.wasUnwatched && (loop.last === undefined || loop.last.isReplayed === true);
   for (const item of pendingOf(state, "waiting")) {
     const { persist, until = NO_TIMEOUT } = item.condition as Condition;
     const races = racesOf(item.node).filter(({ kind }) => kind === "race");

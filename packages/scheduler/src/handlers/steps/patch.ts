@@ -3,13 +3,12 @@
 
 import { mapOf, quote } from "@mesh/input";
 import type { PatchOptions } from "../../model/handler-context.ts";
-import { operationName } from "../../model/journal-entries.ts";
+import { operationName, type StoredOperation } from "../../model/journal-entries.ts";
 import { anyValue, check } from "../../validation/input.ts";
 import { asPermanent } from "../execution/errors.ts";
-import { stateOf } from "../execution/execution.ts";
 import { tooManyCalls } from "./journal.ts";
-import { NOT_WATCHED } from "./loop.ts";
 import { checkName, type Operation, type Ready } from "./operation.ts";
+import { hasGoneOnAfter } from "./replay.ts";
 import type { StepsState } from "./state.ts";
 import { someUnissued } from "./unissued.ts";
 
@@ -48,18 +47,9 @@ export function patchOperation(
   };
 }
 
-/**
- * Whether an earlier execution has gone on after the outcome `last`, which has led to this call. A
- * later outcome does not prove that, because its step may have run in parallel.
- */
-function wasPassed(
-  { execution, outcomes, loop }: StepsState,
-  last: number,
-  lastReplayed = last,
-): boolean {
-  const hasWaitedSince =
-    last <= loop.reportedUpTo && stateOf(execution).job.snooze?.reason !== NOT_WATCHED;
-  if (last < outcomes.storedAfter || hasWaitedSince) return true;
+/** Whether an earlier execution has passed the point that follows the outcome `last`. */
+function wasPassed(state: StepsState, last: number, lastReplayed = last): boolean {
   // A new outcome since `lastReplayed` may be that of a step which the same deploy has added.
-  return someUnissued(outcomes.unissued, ({ after }) => after >= lastReplayed);
+  const isNext = ({ after }: StoredOperation): boolean => after === lastReplayed;
+  return hasGoneOnAfter(state, last) || someUnissued(state.outcomes.unissued, isNext);
 }

@@ -12,6 +12,7 @@ import { inSpanOf, signalOf, stateOf } from "../execution/execution.ts";
 import { currentTime } from "../execution/outage.ts";
 import { rateLimitOf } from "../execution/rate-limit.ts";
 import { isInLoser, isRace, operationsIn, plainAwaitsIn, racesOf, useOf } from "./awaits.ts";
+import { type Emitter, emitterOf } from "./emit.ts";
 import { type Failures, failuresOf } from "./failures.ts";
 import { type Journal, journalOf, operationJournalOf, tooManyCalls } from "./journal.ts";
 import { afterNextPoll, changed, fail, suspend } from "./loop.ts";
@@ -113,8 +114,7 @@ function hold(state: StepsState, item: PendingOperation): Promise<never> {
 async function resultOf(state: StepsState, item: PendingOperation): Promise<unknown> {
   const { outcomes } = state;
   const { operation } = item;
-  outcomes.loading ??= load(state);
-  const journal = await outcomes.loading;
+  const journal = await loadOnce(state);
   const isStored = journal.has(operation.stored);
   if (operation.kind !== "patch" && !journal.admit(operation.stored)) {
     fail(state, tooManyCalls());
@@ -142,7 +142,8 @@ async function resultOf(state: StepsState, item: PendingOperation): Promise<unkn
     // An overtaken operation came before the missing one in the earlier execution too.
     if (detour && isOvertaken(state, item) === false) throw detour;
   }
-  const history = { isFinal: failures.isFinal, repeat: item.repeat };
+  const flushStream = () => state.emitter?.flush();
+  const history = { isFinal: failures.isFinal, repeat: item.repeat, flushStream };
   const own = operationJournalOf(state.execution, journal, operation.stored, item.origin, history);
   const found = replayed ?? (await operation.open(own, mayBeInLoser(state, item)));
   if ("read" in found) {
@@ -244,6 +245,17 @@ const handOverOf = (state: StepsState): Condition => ({
   },
 });
 
+function loadOnce(state: StepsState): Promise<Journal> {
+  state.outcomes.loading ??= load(state);
+  return state.outcomes.loading;
+}
+
+/** The stream of this execution, created on first use. */
+export function emitterIn(state: StepsState): Emitter {
+  state.emitter ??= emitterOf(state, () => loadOnce(state));
+  return state.emitter;
+}
+
 async function load(state: StepsState): Promise<Journal> {
   const { execution, outcomes } = state;
   const journal = journalOf(execution);
@@ -322,6 +334,9 @@ function controlOf(state: StepsState, item: PendingOperation): OperationControl 
       const region = newRegion(state.watcher.graph, true);
       item.region = region;
       region.hasTimeout = timeout !== undefined;
+      region.operation = item.operation;
+      if (state.emitter ?? state.outcomes.journal?.stored().hasEmitted)
+        emitterIn(state).restart(item.operation);
       const running = stepRegions.run(region, () =>
         state.watcher.enter(() => asMeshStep(body), region),
       );

@@ -52,6 +52,7 @@ export interface Node {
 export interface Region {
   readonly graph: Graph;
   readonly isStep: boolean;
+  operation?: Operation;
   /**
    * Whether every promise of this region gets a node. In a step, that starts with its first wait.
    */

@@ -53,6 +53,14 @@ export async function noteTimerWin(state: StepsState, race: Node): Promise<Error
   return undefined;
 }
 
+/**
+ * Whether an earlier execution has run all the code that follows this outcome, as far as its next
+ * outcome or a wait. A later outcome does not prove that, because its step may have run in parallel.
+ */
+export function hasGoneOnAfter({ outcomes, loop }: StepsState, order: number): boolean {
+  return order < outcomes.storedAfter || (order <= loop.reportedUpTo && !loop.wasUnwatched);
+}
+
 /** Where in the handler's execution an operation is issued now. */
 export function originOf(state: StepsState, isNested: boolean): Origin {
   const { loop } = state;

@@ -6,6 +6,7 @@ import type { ReceivedOutcome, Thrown } from "../../model/received-outcomes.ts";
 import { type Execution, isInterruption, type Unmet } from "../execution/execution.ts";
 import { awaitsOperation, useOf } from "./awaits.ts";
 import type { ChildWaits } from "./children.ts";
+import type { Emitter } from "./emit.ts";
 import type { Failures } from "./failures.ts";
 import type { Journal } from "./journal.ts";
 import type { Condition, Operation, Ready } from "./operation.ts";
@@ -102,6 +103,8 @@ export interface Loop {
   lastReplayed: number | undefined;
   /** The last outcome that the handler had received when the Job began to wait, or -1. */
   readonly reportedUpTo: number;
+  /** Whether the last execution was suspended only so that this one is watched. */
+  readonly wasUnwatched: boolean;
   readonly startedAt: number;
   /** True from an operation or an outcome until the microtasks that follow from it have run. */
   isReacting?: boolean;
@@ -149,9 +152,10 @@ export interface StepsState {
   readonly execution: Execution;
   /** Ends an execution without its handler, whose calls stay pending. */
   dropHandler(execution: Execution, reason: unknown): void;
-  /** What the waits of this execution share, created on first use. */
+  /** What the calls of this execution share, created on first use. */
   childWaits?: ChildWaits | undefined;
   receiver?: Receiver | undefined;
+  emitter?: Emitter | undefined;
   readonly watcher: Watcher;
   readonly outcomes: Outcomes;
   readonly loop: Loop;

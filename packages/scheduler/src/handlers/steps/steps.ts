@@ -10,6 +10,7 @@ import { close } from "./close.ts";
 import { issue, skipCall } from "./issue.ts";
 import { fail, NOT_WATCHED, newLoop } from "./loop.ts";
 import { patchOperation } from "./patch.ts";
+import { emitterIn } from "./perform.ts";
 import { stepRegions, type Watcher } from "./promise-graph.ts";
 import { type Receiver, receiveOperation, receiverOf } from "./receive.ts";
 import { ignoreIfUnhandled, rejectionsOf } from "./rejections.ts";
@@ -96,6 +97,8 @@ export function createSteps(execution: Execution, dropHandler: StepsState["dropH
       issue(state, name, () => childrenOperation(childWaits, name, jobs as never, options)),
     receive: (name, options) => issue(state, name, () => receiveOperation(receiver, name, options)),
     patched: (name, options) => issue(state, name, () => patchOperation(state, name, options)),
+    emit: (value) => emitterIn(state).emit(value),
+    flushStream: () => state.emitter?.flush(),
     hold() {
       state.outcomes.signal ??= signalOf(state.execution);
       return skipCall(state);

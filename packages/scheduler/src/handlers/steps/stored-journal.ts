@@ -4,6 +4,7 @@
 import type { Instant } from "@mesh/input";
 import {
   BOOKKEEPING,
+  EMITTED,
   type Entry,
   isSuccess,
   QUOTED,
@@ -41,6 +42,7 @@ export interface StoredJournal {
   /** The estimated size of all this in memory. */
   bytes: number;
   hasQuoted: boolean;
+  hasEmitted: boolean;
 }
 
 export const emptyJournal = (): StoredJournal => ({
@@ -54,6 +56,7 @@ export const emptyJournal = (): StoredJournal => ({
   resultBytes: 0,
   bytes: 0,
   hasQuoted: false,
+  hasEmitted: false,
 });
 
 /** A new copy of the entry with this name. */
@@ -124,6 +127,7 @@ function addEntry(
     if (!origin.isNested) lastAfter.outerSuccess = Math.max(lastAfter.outerSuccess, origin.after);
   }
   journal.hasQuoted ||= !isCall && QUOTED.test(name);
+  journal.hasEmitted ||= !isCall && EMITTED.test(name);
   return operation;
 }
 

@@ -1,0 +1,118 @@
+// Stores the items of a Job's stream in order, one batch at a time, in the format of
+// `model/stream.ts`. Only the worker with the Job's lease can write, so it numbers the items itself.
+
+import { realTimers } from "../../model/real-timers.ts";
+import { batchNameOf, type StreamBatch, type StreamSource } from "../../model/stream.ts";
+import type { JobDataEntry } from "../../stores/job-data.ts";
+
+const MAX_BATCH_BYTES = 256 * 1024;
+/** A write starts at once, unless the last `burstMs` have had one for each `intervalMs`. */
+const RATE = { intervalMs: 50, burstMs: 1_000 };
+
+/** How far a stream has come. */
+export interface StreamEnd {
+  readonly count: number;
+  readonly bytes: number;
+}
+
+export interface StreamWriter {
+  /** The stream's end, with the items that are not stored yet. */
+  end(): StreamEnd;
+  unsavedBytes(): number;
+  /** Adds an encoded value, or "null" for a reset. Items of one source share that object. */
+  add(source: StreamSource, json: string): void;
+  /** Stores what has been added so far. After an error, a later call tries again. */
+  flush(): Promise<void>;
+}
+
+/** Stores a batch, whose items have these sources. It may be called again for the same batch. */
+export type SaveBatch = (
+  batch: Pick<JobDataEntry, "kind" | "name" | "value">,
+  sources: readonly StreamSource[],
+) => Promise<void>;
+
+interface Run {
+  readonly source: StreamSource;
+  readonly items: string[];
+}
+
+/** The items that are stored together. `end` is that of the stream after them. */
+interface Batch {
+  readonly runs: Run[];
+  readonly start: StreamEnd;
+  end: StreamEnd;
+  /** Set from its first write on, which may have been committed even if it has failed. */
+  isSealed?: true;
+}
+
+export function streamEndOf([newest]: readonly JobDataEntry[]): StreamEnd {
+  const bytes = newest ? (JSON.parse(newest.value) as StreamBatch).bytes : 0;
+  return { count: Number(newest?.name ?? 0), bytes };
+}
+
+export function streamWriter(stored: StreamEnd, save: SaveBatch): StreamWriter {
+  const batches: Batch[] = [];
+  let saved = stored;
+  let writing: Promise<void> | undefined;
+  let timer: NodeJS.Timeout | undefined;
+  let nextWriteAt = -Infinity;
+  const end = (): StreamEnd => batches.at(-1)?.end ?? saved;
+  const writeOldest = async (): Promise<void> => {
+    const batch = Object.assign(batches[0] as Batch, { isSealed: true });
+    realTimers.clearTimeout(timer);
+    timer = undefined;
+    nextWriteAt = Math.max(nextWriteAt, realTimers.now() - RATE.burstMs) + RATE.intervalMs;
+    const sources = batch.runs.map(({ source }) => source);
+    await save(
+      { kind: "stream", name: batchNameOf(batch.end.count), value: jsonOf(batch) },
+      sources,
+    );
+    saved = batch.end;
+    batches.shift();
+  };
+  const write = (): Promise<void> => {
+    writing ??= writeOldest()
+      .finally(() => {
+        writing = undefined;
+      })
+      .then(writeSoon);
+    return writing;
+  };
+  /** Starts the next write in the background. Its error is met again by the next `flush`. */
+  const writeSoon = (): void => {
+    if (batches.length === 0 || writing || timer) return;
+    const start = (): void => void write().catch(() => {});
+    const delayMs = Math.min(nextWriteAt - realTimers.now(), RATE.intervalMs);
+    if (delayMs > 0) timer = realTimers.setTimeout(start, delayMs);
+    else start();
+  };
+  return {
+    end,
+    unsavedBytes: () => end().bytes - saved.bytes,
+    add(source, json) {
+      const last = batches.at(-1);
+      const isOpen = last && !last.isSealed && last.end.bytes - last.start.bytes < MAX_BATCH_BYTES;
+      const batch: Batch = isOpen ? last : { runs: [], start: end(), end: end() };
+      if (!isOpen) batches.push(batch);
+      let bytes = batch.end.bytes + Buffer.byteLength(json);
+      if (batch.runs.at(-1)?.source !== source) {
+        batch.runs.push({ source, items: [] });
+        bytes += Buffer.byteLength(JSON.stringify(source));
+      }
+      batch.runs.at(-1)?.items.push(json);
+      batch.end = { count: batch.end.count + 1, bytes };
+      writeSoon();
+    },
+    async flush() {
+      for (const { count } = end(); saved.count < count;) await write();
+    },
+  };
+}
+
+/** The `StreamBatch`, without parsing its items again. */
+function jsonOf({ runs, end }: Batch): string {
+  const texts = runs.map(({ source, items }) =>
+    JSON.stringify({ ...source, items: [] }).replace(/\[\]\}$/, () => `[${items}]}`),
+  );
+  return `{"bytes":${end.bytes},"runs":[${texts}]}`;
+}

@@ -1,0 +1,4 @@
+import { sqliteStore } from "../support/internal-stores.ts";
+import { emitContract } from "./emit.ts";
+
+emitContract("SQLite", (now) => sqliteStore(":memory:", { now }));

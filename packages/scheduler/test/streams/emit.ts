@@ -1,0 +1,152 @@
+import { EventEmitter } from "node:events";
+import { setImmediate, setTimeout } from "node:timers/promises";
+import { describe, expect, it } from "vitest";
+import { z } from "zod";
+import { itemsOf } from "../../src/model/stream.ts";
+import type { StoreAt } from "../contracts/flow.ts";
+import { DAY, type Handler, jobOn, manySteps } from "../workflows/workers.ts";
+
+export function emitContract(name: string, storeAt: StoreAt): void {
+  /** Runs the Job, and each time that it stops sends it a message and lets an hour pass. */
+  async function streamOf(handler: Handler, fields: object = {}) {
+    const { worker, send, job, store } = jobOn(storeAt, { backoffLimit: 2 });
+    const { run } = worker(handler, fields);
+    for (await run(); (await job()).status === "pending"; await run(3_600)) await send("go");
+    const [record] = await store.loadJobs([{ namespace: "default", id: "job" }]);
+    const batches = (await store.streams.newest(record as never, 1_000)).toReversed();
+    const items = batches.flatMap(itemsOf);
+    expect(items.map(({ number }) => number)).toEqual(items.map((_, index) => index + 1));
+    const lines = items.map(({ step, item }) => `${step ?? ""}:${item ? item.value : "reset"}`);
+    return { lines, items, batches, job: await job() };
+  }
+
+  describe(`emit on ${name}`, { timeout: 60_000 }, () => {
+    it.each([
+      ["replayed", async () => {}],
+      ["kept", manySteps],
+    ])("stores each value once in a handler that is %s", async (_, start) => {
+      const { lines } = await streamOf(async (context) => {
+        const { emit, step, receive } = context;
+        await emit("start");
+        await start(context);
+        for (const key of "ab") {
+          await step("model", () => Promise.all([emit(`${key}1`), emit(`${key}2`)]), { key });
+          void emit(`${key} waits`);
+          await receive("go", { ...DAY, key });
+        }
+        void emit("end");
+      });
+      expect(lines.join()).toBe(
+        ":start,model:a1,model:a2,:a waits,model:b1,model:b2,:b waits,:end",
+      );
+    });
+
+    it.each([
+      ["its own retry", { backoffLimit: 2 }],
+      ["the Job's retry", {}],
+    ])("resets a step before %s, also if that emits nothing", async (_, options) => {
+      let tries = 0;
+      const { lines, items } = await streamOf(async ({ emit, step }) => {
+        await emit("start");
+        const model = async () => {
+          if (++tries < 3) await emit(tries).then(() => Promise.reject(new Error("down")));
+        };
+        await step("model", model, { ...options, key: "k" });
+      });
+      expect(lines).toEqual([":start", "model:1", "model:reset", "model:2", "model:reset"]);
+      expect(items.at(-1)?.key).toBe("k");
+    });
+
+    it.each([
+      ["the same values adds only the rest", "abcd", ":a,:b,:c,:d"],
+      ["other values starts with a reset", "axy", ":a,:b,:reset,:a,:x,:y"],
+    ])("outside steps, a retry with %s", async (_, second, expected) => {
+      const { lines } = await streamOf(async ({ emit, attempt }) => {
+        for (const token of attempt === 1 ? "ab" : second) await emit(token);
+        if (attempt === 1) throw new Error("down");
+      });
+      expect(lines.join()).toBe(expected);
+    });
+
+    it("stores what follows a step's success, although a catch block has emitted before", async () => {
+      const { lines } = await streamOf(async ({ emit, step, attempt }) => {
+        try {
+          await step("pay", () => attempt > 1 || Promise.reject(new Error("down")));
+        } catch (error) {
+          await emit("failed");
+          throw error;
+        }
+        await emit("paid");
+      });
+      expect(lines).toEqual([":failed", ":paid"]);
+    });
+
+    it("stores a value for each snooze", async () => {
+      const { lines } = await streamOf(async ({ emit, snooze, snoozes }) => {
+        await emit("polling");
+        return snoozes < 2 ? snooze({ seconds: 1 }) : undefined;
+      });
+      expect(lines).toEqual([":polling", ":polling", ":polling"]);
+    });
+
+    it("leaves out what a try emits after its timeout", async () => {
+      let tries = 0;
+      const retried = Promise.withResolvers<void>();
+      const { lines } = await streamOf(({ emit, step }) => {
+        const model = async () => {
+          const own = ++tries;
+          if (own === 1) await retried.promise;
+          else retried.resolve();
+          await emit(own);
+          await setTimeout(20);
+        };
+        const backoff = { kind: "Constant", delaySeconds: 0 } as const;
+        return step("model", model, { timeoutSeconds: 0.5, backoffLimit: 1, backoff });
+      });
+      expect(lines).toEqual(["model:2"]);
+    });
+
+    it("gives a step the values of a client's callback", async () => {
+      const client = new EventEmitter();
+      const timer = setInterval(() => client.emit("token", "a"), 5);
+      const { lines } = await streamOf(({ emit, step }) =>
+        step("model", () => new Promise((done) => client.once("token", (one) => done(emit(one))))),
+      ).finally(() => clearInterval(timer));
+      expect(lines).toEqual(["model:a"]);
+    });
+
+    it("stores 2 000 values that trickle in a few batches", async () => {
+      const { lines, batches } = await streamOf(({ emit, step }) =>
+        step("model", async () => {
+          for (let i = 0; i < 2_000; i += 1) await emit(i).then(() => setImmediate());
+        }),
+      );
+      expect(lines).toEqual(Array.from({ length: 2_000 }, (_, i) => `model:${i}`));
+      expect(batches.length).toBeLessThan(200);
+    });
+
+    it("refuses a value past the stream's limit, and keeps the earlier ones", async () => {
+      const { items, job } = await streamOf(async ({ emit, receive }) => {
+        for (let i = 0; ; i += 1) {
+          if (i === 1_000) await receive("go", DAY);
+          await emit("x".repeat(65_000));
+        }
+      });
+      expect(job.message).toMatch(/the stream of a Job can have 64 MiB: store large values/);
+      expect([job.status, items.length]).toEqual(["failed", Math.floor(2 ** 26 / 65_012)]);
+    });
+
+    it.each([
+      ["a large value", "x".repeat(70_000), {}, /emit cannot store its value: .*at most 64/],
+      ["a function", () => {}, {}, /emit cannot store its value/],
+      ["a value that the schema refuses", 1, { stream: z.string() }, /stream.*string/s],
+    ])("fails the Job for %s, also if it is not awaited", async (_, value, fields, message) => {
+      const { lines, job } = await streamOf(async ({ emit }) => {
+        await emit("first");
+        void emit(value);
+      }, fields);
+      expect([job.status, lines]).toEqual(["failed", [":first"]]);
+      expect(job.message).toMatch(message);
+    });
+  });
+}
