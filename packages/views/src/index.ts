@@ -62,6 +62,7 @@ export type {
   ScheduleRow,
   StepPaging,
   StepRow,
+  StreamEnd,
   Strips,
   WaitRow,
 } from "./responses.ts";

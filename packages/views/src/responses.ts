@@ -325,6 +325,13 @@ export type RetryDoubt =
   /** The handler read the error with this sequence number, which 0.5.0 did not store. */
   | { readonly kind: "missingError"; readonly order: number };
 
+/** The newest values that a Job has emitted: strings joined, and others as lines of JSON. */
+export interface StreamEnd {
+  readonly text: string;
+  /** Whether earlier values are left out. */
+  readonly isCut: boolean;
+}
+
 /** `GET queue/jobs/ID?step=…&failed=…` */
 export interface QueueJobPage extends JobPage {
   readonly result?: unknown;
@@ -333,6 +340,8 @@ export interface QueueJobPage extends JobPage {
   readonly progress?: unknown;
   readonly logs: readonly { readonly at: At; readonly attempt: number; readonly text: string }[];
   readonly droppedLogs: number;
+  /** Absent if it has emitted nothing. */
+  readonly stream?: StreamEnd | undefined;
   readonly steps: readonly StepRow[];
   /** Oldest first. */
   readonly waits: readonly WaitRow[];

@@ -1,4 +1,4 @@
-import { type Attempt, plainText, type QueueJobPage } from "@mesh/views";
+import { type Attempt, plainText, type QueueJobPage, type StreamEnd } from "@mesh/views";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { useData } from "../api/data.ts";
 import { segmentOf } from "../api/links.ts";
@@ -41,6 +41,20 @@ export function Logs({ logs, droppedLogs }: Pick<QueueJobPage, "logs" | "dropped
           </div>
         ))}
       </div>
+    </section>
+  );
+}
+
+/** The end of what a handler emitted. */
+export function Stream({ text, isCut }: StreamEnd) {
+  const following = useFollowing<HTMLPreElement>(text);
+  return (
+    <section aria-label="Stream">
+      <h2>Stream</h2>
+      <pre class="card terminal" {...following}>
+        {isCut && <em>… earlier values omitted …{"\n"}</em>}
+        {plainText(text)}
+      </pre>
     </section>
   );
 }

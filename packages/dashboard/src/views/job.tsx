@@ -36,7 +36,7 @@ import { describeWait } from "../format/waits.ts";
 import { countOfDependents, stateOf, stateOfMany, workName } from "../format/words.ts";
 import { Attempts } from "../jobs/attempts.tsx";
 import { History } from "../jobs/history.tsx";
-import { Logs, Output } from "../jobs/output.tsx";
+import { Logs, Output, Stream } from "../jobs/output.tsx";
 import { keyOf } from "../jobs/read-page.ts";
 import { FailedSteps, type ShowPage, Steps } from "../jobs/steps.tsx";
 import { UnreadMessages, UnreadPill } from "../jobs/unread-messages.tsx";
@@ -174,6 +174,7 @@ export function Details({ job, about, showPage }: Props & { readonly showPage: S
             </Section>
           )}
           <Attempts job={job} about={about} />
+          {job.stream && <Stream {...job.stream} />}
           {logs.length > 0 && <Logs logs={logs} droppedLogs={droppedLogs} />}
           {about.parts.includes("output") && <Output attempts={job.list} />}
           <History

@@ -19,7 +19,7 @@ export async function readJournalPage(
   summary: JournalSummary,
   query: JournalQuery,
   scrub: Scrub,
-): Promise<JournalPage> {
+): Promise<Omit<JournalPage, "stream">> {
   const calls = summary.flatMap((part) => part.calls);
   const waits = summary.flatMap((part) => part.waits);
   const { first, total, items } = sliceOf(calls, query.step);

@@ -17,10 +17,13 @@ import type { InternalStore } from "../stores/store.ts";
 import { type Data, dataOf, secretReader } from "./job-secrets.ts";
 import { readJournalPage } from "./journal-page.ts";
 import { type JournalSummary, journalSummaries } from "./journal-summary.ts";
+import { streamEndOf } from "./stream-end.ts";
 
 /** What is kept of a Job, so that its row needs no further look at its input or result. */
 interface Prepared {
   readonly mask: Mask;
+  /** The values that `mask` hides. */
+  readonly secrets: readonly string[];
   /** The spec without the input. */
   readonly spec: string;
   /** By search text, and the empty one for the beginning of the input. */
@@ -43,10 +46,11 @@ export function createRedactor(fields: readonly string[], store: InternalStore):
     others: readonly string[],
     isWhole: boolean,
   ): Paced<Prepared> {
-    const { input, spec, secrets }: Data = yield* dataOf(rules, record);
-    const mask = maskFor(secrets.concat(others));
+    const { input, spec, secrets: inRow }: Data = yield* dataOf(rules, record);
+    const secrets = inRow.concat(others);
+    const mask = maskFor(secrets);
     const excerpts = new Map([["", yield* excerptIn(mask, input, "")]]);
-    const own: Prepared = { mask, spec: JSON.stringify(spec), excerpts, isWhole };
+    const own: Prepared = { mask, secrets, spec: JSON.stringify(spec), excerpts, isWhole };
     prepared.set(record, own);
     return own;
   }
@@ -113,12 +117,19 @@ export function createRedactor(fields: readonly string[], store: InternalStore):
     async journal(given, query) {
       const record = storedOf(given);
       // The summary is read afterwards, so that it has every secret that these can quote.
-      const reports = await store.jobData.read(record, "progress", "log");
+      const reported = await store.jobData.read(record, "progress", "log", "stream");
+      const reports = reported.filter(({ kind }) => kind !== "stream");
+      const batches = reported.filter(({ kind }) => kind === "stream");
       const summary = await summaries.current(record);
       await prepareAll([record], [record], true, summary);
-      const { mask } = preparedOf(record);
+      const { mask, secrets } = preparedOf(record);
       const page = await readJournalPage(store.jobData, record, summary, query, mask.text);
-      return { ...page, entries: await maskEntries(reports.concat(page.entries), mask) };
+      const stream = await runPaced(
+        streamEndOf(batches, function* (values) {
+          return maskFor(secrets.concat(yield* secretsIn(rules, values)));
+        }),
+      );
+      return { ...page, stream, entries: await maskEntries(reports.concat(page.entries), mask) };
     },
     template(json) {
       const { input, ...template } = JSON.parse(json);

@@ -142,7 +142,7 @@ export async function readQueueJob(
   const { store, redactor } = runtime as Runtime & { readonly redactor: Redactor };
   const [row] = await store.loadJobs([key]);
   if (row === undefined) throw unknownJob(key);
-  const { entries, createdChildren, paging } = await redactor.journal(row, query);
+  const { entries, createdChildren, paging, stream } = await redactor.journal(row, query);
   const stored = await redactor.whole(row);
   const [record = stored] = await asWoken(store, [stored]);
   const { logs = [], droppedLogs = 0 } = reportsOf(entries.filter(({ kind }) => kind === "log"));
@@ -166,6 +166,7 @@ export async function readQueueJob(
     progress,
     logs: logs.map((line) => ({ ...line, at: line.at.toISOString() })),
     droppedLogs,
+    stream,
     steps: steps.map((step) => ({ ...step, at: isoText(step.at) })),
     waits,
     paging,

@@ -17,6 +17,8 @@ export interface Mask {
   pieces(value: unknown, isNeeded?: (text: string) => boolean): Iterable<string>;
   copy(value: unknown): Paced<unknown>;
   text: Scrub;
+  /** Like `text`, for a text whose start or end may lie within a hidden value. */
+  part: Scrub;
 }
 
 const MASK_JSON = JSON.stringify(MASK);
@@ -39,7 +41,10 @@ export function maskFactory(rules: FieldRules): (secrets: readonly string[]) => 
       }
       return yield* parseInPieces(json);
     }
-    return { pieces, copy, text: (text) => runAtOnce(copy(text)) as string };
+    const text: Scrub = (whole) => runAtOnce(copy(whole)) as string;
+    const part: Scrub = (cut) =>
+      text(maskRanges(cut, find(cut, { isCutAtStart: true, isCutAtEnd: true }), MASK));
+    return { pieces, copy, text, part };
   };
 }
 

@@ -1,6 +1,6 @@
 import type { FlowLimits } from "@mesh/concurrency";
 import type { ZoneSource } from "@mesh/cron";
-import type { StepPaging } from "@mesh/views";
+import type { StepPaging, StreamEnd } from "@mesh/views";
 import type { SchedulerEvent } from "../model/events.ts";
 import type {
   Around,
@@ -221,7 +221,7 @@ export interface Redactor {
   /** Returns a function that redacts an error of this Job. */
   textOf(record: JobRecord): Scrub;
   entries(record: JobRecord, entries: readonly JobDataEntry[]): Promise<readonly JobDataEntry[]>;
-  /** Reads a bounded part of the Job's journal, with its progress and log. */
+  /** Reads a bounded part of the Job's journal and stream, with its progress and log. */
   journal(record: JobRecord, query: JournalQuery): Promise<JournalPage>;
   /** Takes and returns the JSON of a schedule's Job template. */
   template(json: string): string;
@@ -237,4 +237,5 @@ export interface JournalPage {
   readonly entries: readonly JobDataEntry[];
   readonly createdChildren: number;
   readonly paging: StepPaging | undefined;
+  readonly stream: StreamEnd | undefined;
 }

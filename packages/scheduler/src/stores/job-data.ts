@@ -121,8 +121,8 @@ export interface EntryEdit extends Pick<JobDataEntry, "kind" | "name"> {
 
 export interface JobDataStore {
   /**
-   * A Job's entries of these kinds, oldest first. The default is all kinds but outcomes, messages
-   * and dependents.
+   * A Job's entries of these kinds, oldest first. The default is all kinds but outcomes, messages,
+   * dependents and the stream, of which it can read only the newest batches.
    */
   read(job: JobRecord, ...kinds: JobDataEntry["kind"][]): Promise<readonly JobDataEntry[]>;
   /** The progress of many Jobs, by `keyText`. Jobs without any are omitted. */

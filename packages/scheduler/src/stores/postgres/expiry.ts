@@ -2,7 +2,7 @@ import type { Database, Dialect } from "../database.ts";
 import { INDEX_ORDER, keptValues } from "../sql/base/builder.ts";
 import type { ExpiryDriver } from "../sql/base/dialect.ts";
 import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../sql/base/job-rows.ts";
-import { isHeld } from "../sql/job-data-statements.ts";
+import { isHeld, streamBytes } from "../sql/job-data-statements.ts";
 import { latestRunConditions } from "../sql/latest-runs.ts";
 import { outcomeHoldOf, postgresDialect } from "../sql/postgres-dialect.ts";
 import { HOLD_MS } from "../waits.ts";
@@ -12,8 +12,8 @@ import { json, TTL_MS } from "./routines/retention.ts";
 const START = Number.MIN_SAFE_INTEGER;
 
 /**
- * The most bytes of Jobs in one page of deletions, so that it stays far below the statement
- * timeout.
+ * The most bytes of Jobs and their streams in one page of deletions, so that it stays far below the
+ * statement timeout.
  */
 const PAGE_BYTES = 32_000_000;
 /** The most expired Jobs that a page returns undeleted, for the caller to decide on. */
@@ -80,7 +80,7 @@ function deleteExpiredStatement(
         ${isHeld(jobs, data, postgresDialect(table).asId)} as is_held,
         ${keepsLatest ? latestRunConditions({ table }).job("j") : "false"} as is_latest,
         octet_length(spec) + coalesce(octet_length(history), 0)
-          + coalesce(octet_length(result), 0) as bytes
+          + coalesce(octet_length(result), 0) + ${streamBytes(data)} as bytes
       from ${jobs} j
       where wake_at between $2 and ${now} and ${IS_FINISHED} and (select is_locked from turn)
         and ${outcomeHoldOf(jobs).allows("$8")}

@@ -46,8 +46,21 @@ export function dependentMayRun(row: string, jobs: string, data: string): string
     order by d.name limit 1)`;
 }
 
+/** The size of the stream of the Job `j`, with which the JSON of its newest batch begins. */
+export function streamBytes(data: string): string {
+  return `coalesce((
+    select cast(rtrim(substr(d.value, ${'{"bytes":'.length + 1}, 9), ',"runs:[{') as bigint)
+    from ${data} d
+    where d.namespace = j.namespace and d.id = j.id and d.created_at = j.created_at
+      and d.kind = 'stream'
+    order by d.name desc limit 1), 0)`;
+}
+
 /** The bounds of `stepsAfter`. The step that passes the bytes is still read. */
 export const STEP_BATCH = { rows: 500, bytes: 4 * 2 ** 20 };
+
+/** The bounds of a stream's end in `read`. The batch that passes the bytes is still read. */
+const STREAM_END = { rows: 2_000, bytes: 128 * 1024 };
 
 /** The kinds `forgotten N` and `undone N`, as ranges of the primary key. */
 const FORMER_KINDS = ["d.kind between 'forgotten' and 'g'", "d.kind between 'undone' and 'v'"];
@@ -72,6 +85,12 @@ export function jobDataStatements(dialect: SqlDialect) {
     select e.${address} from ${data} e where ${ofEditedKind("e")} and e.name = i."name")`;
   const ofKind = (kind: string): string => `select kind, name, value, at, ${seq} as seq from ${data}
     where namespace = $1 and id = $2 and created_at = $3 and kind = '${kind}'`;
+  const streamEnd = `${ofKind("stream")} and name >= (select min(name)
+    from (select name, sum(size) over (order by name desc) - size as later_bytes
+      from (select name, octet_length(value) as size from ${data}
+        where namespace = $1 and id = $2 and created_at = $3 and kind = 'stream'
+        order by name desc limit ${STREAM_END.rows}) newest) sized
+    where later_bytes < ${STREAM_END.bytes})`;
   const smallValue = `case when octet_length(d.value) <= ${LARGE_ENTRY_BYTES} then d.value end`;
   const ofJob = "d.namespace = $1 and d.id = $2 and d.created_at = $3";
   /** The steps of the Job $1 to $3, with the condition of the index that orders them. */
@@ -86,8 +105,9 @@ export function jobDataStatements(dialect: SqlDialect) {
      * `kind in` on all rows of the Job.
      */
     read: (kinds: readonly JobDataEntry["kind"][]) => `select kind, name, value, at
-      from (${union(kinds, ofKind)}) found
-      order by seq`,
+      from (${union(kinds, (kind) => (kind === "stream" ? streamEnd : ofKind(kind)))}) found
+      order by seq
+      ${kinds.includes("stream") ? INDEX_ORDER : ""}`,
 
     /** The creation time and the kinds keep each scan away from dependents and messages. */
     values: `select found.* from ${forEachRow(

@@ -6,7 +6,7 @@ import type { IdHolder } from "../flow.ts";
 import { keptValues } from "../sql/base/builder.ts";
 import type { ExpiryDriver } from "../sql/base/dialect.ts";
 import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../sql/base/job-rows.ts";
-import { isHeld } from "../sql/job-data-statements.ts";
+import { isHeld, streamBytes } from "../sql/job-data-statements.ts";
 import { latestRunConditions } from "../sql/latest-runs.ts";
 import { HOLD_MS } from "../waits.ts";
 
@@ -15,6 +15,8 @@ import { HOLD_MS } from "../waits.ts";
  */
 const PAGE_MS = 10;
 const BATCH = 100;
+/** A batch ends with the Job whose stream passes this total. */
+const BATCH_STREAM_BYTES = 1_000_000;
 
 /** Deletes a page of expired Jobs in one transaction. */
 export function sqliteExpiry({ transact }: Database): ExpiryDriver {
@@ -27,7 +29,8 @@ export function sqliteExpiry({ transact }: Database): ExpiryDriver {
       let left = limit;
       do {
         const size = Math.min(BATCH, left);
-        const due = await exec(listDue, [now, size, ...keptValues(kept)]);
+        const listed = await exec(listDue, [now, size, ...keptValues(kept)]);
+        const due = withinStreamBytes(listed);
         const known = due.filter((row) => row.expires_at !== null);
         const expired = known.filter((row) => (row.expires_at as number) <= now);
         const postponed = known.filter((row) => (row.expires_at as number) > now);
@@ -37,11 +40,21 @@ export function sqliteExpiry({ transact }: Database): ExpiryDriver {
           const others = due.filter((row) => row.expires_at === null);
           undecided = (await exec(LOAD, [rowids(others)])).map(jobOf);
         }
-        hasMore = due.length === size;
-        left -= size;
+        const isCut = due.length < listed.length;
+        hasMore = isCut || due.length === size;
+        left = isCut ? 0 : left - size;
       } while (hasMore && left > 0 && undecided.length === 0 && performance.now() < endAt);
       return { isBusy: false, hasMore, undecided };
     });
+}
+
+function withinStreamBytes(rows: readonly Row[]): readonly Row[] {
+  let bytes = 0;
+  return rows.filter((row) => {
+    const fits = bytes < BATCH_STREAM_BYTES;
+    bytes += row.stream_bytes as number;
+    return fits;
+  });
 }
 
 const rowids = (rows: readonly Row[]): string => JSON.stringify(rows.map(({ rowid }) => rowid));
@@ -110,7 +123,7 @@ const LIST_HOLDERS = `select j.rowid as rowid, j.namespace, j.id, j.work,
 
 /** Lists up to $2 finished Jobs whose `wake_at` has passed, each with its expiry. $1 is now. */
 const dueStatement = (held: string): string => `select rowid as rowid,
-    ${keptUntil(held)} as expires_at
+    ${keptUntil(held)} as expires_at, ${streamBytes("mesh_job_data")} as stream_bytes
   from mesh_jobs j indexed by mesh_jobs_wake
   where wake_at <= $1 and ${IS_FINISHED}
   order by wake_at
