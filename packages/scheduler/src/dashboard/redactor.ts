@@ -17,7 +17,7 @@ import type { InternalStore } from "../stores/store.ts";
 import { type Data, dataOf, secretReader } from "./job-secrets.ts";
 import { readJournalPage } from "./journal-page.ts";
 import { type JournalSummary, journalSummaries } from "./journal-summary.ts";
-import { streamEndOf } from "./stream-end.ts";
+import { shownStream } from "./stream-end.ts";
 
 /** What is kept of a Job, so that its row needs no further look at its input or result. */
 interface Prepared {
@@ -125,7 +125,7 @@ export function createRedactor(fields: readonly string[], store: InternalStore):
       const { mask, secrets } = preparedOf(record);
       const page = await readJournalPage(store.jobData, record, summary, query, mask.text);
       const stream = await runPaced(
-        streamEndOf(batches, function* (values) {
+        shownStream(batches, function* (values) {
           return maskFor(secrets.concat(yield* secretsIn(rules, values)));
         }),
       );

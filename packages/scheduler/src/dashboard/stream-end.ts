@@ -20,6 +20,8 @@ interface Value {
   /** Identifies the step and key. */
   readonly source: string;
   readonly value: unknown;
+  /** False for a time, a `bigint` and bytes, which are encoded as strings. */
+  readonly isText: boolean;
   readonly length: number;
 }
 
@@ -33,7 +35,7 @@ interface Fragment {
 }
 
 /** `maskOf` returns the Job's mask, with the hidden fields of these values added. */
-export function* streamEndOf(
+export function* shownStream(
   batches: readonly JobDataEntry[],
   maskOf: (values: readonly unknown[]) => Paced<Mask>,
 ): Paced<StreamEnd | undefined> {
@@ -45,8 +47,8 @@ export function* streamEndOf(
   const read = context.concat(shown);
   const mask = yield* maskOf(read.map(({ value }) => value));
   let text = "";
-  for (const value of (yield* maskStrings(read, mask)).slice(context.length)) {
-    if (typeof value === "string") text += value;
+  for (const { value, isText } of (yield* maskStrings(read, mask)).slice(context.length)) {
+    if (isText) text += value;
     else text += `${/(^|\n)$/.test(text) ? "" : "\n"}${JSON.stringify(yield* mask.copy(value))}\n`;
   }
   text = text.replaceAll(ADJACENT_MASKS, REDACTED);
@@ -72,8 +74,9 @@ function* validValues(
       if (item === null) voided.add(source);
       if (item === null || voided.has(source)) continue;
       const { value = null } = item;
-      const { length } = typeof value === "string" ? value : JSON.stringify(value);
-      values.push({ source, value, length });
+      const isText = typeof value === "string" && !item.dates && !item.types;
+      const { length } = isText ? value : JSON.stringify(value);
+      values.push({ source, value, isText, length });
     }
     yield;
   }
@@ -88,7 +91,7 @@ function newest(values: readonly Value[], length: number): readonly Value[] {
 }
 
 /** Copies of the values, in whose strings the secrets are masked. */
-function* maskStrings(values: readonly Value[], mask: Mask): Paced<readonly unknown[]> {
+function* maskStrings(values: readonly Value[], mask: Mask): Paced<readonly Value[]> {
   const fragments: Fragment[] = [];
   for (const { source, value } of values) {
     mapStrings(value, (text, field) =>
@@ -107,7 +110,7 @@ function* maskStrings(values: readonly Value[], mask: Mask): Paced<readonly unkn
     yield;
   }
   const texts = fragments.values().map(shownText);
-  return values.map(({ value }) => mapStrings(value, () => texts.next().value));
+  return values.map((one) => ({ ...one, value: mapStrings(one.value, () => texts.next().value) }));
 }
 
 /** Replaces each string in a JSON value. The items of all arrays count as one field. */

@@ -357,7 +357,7 @@ export function reportsOf(entries: readonly JobDataEntry[]): JobReports {
   const progress = entries.find(({ kind }) => kind === "progress");
   const { lines, dropped } = logOf(entries);
   // Programs see the due time of a delayed step, but no other bookkeeping.
-  const isHidden = / \(((message|children)\) \(due|race|error|tries|quoted) [\w-]{16}\)$/;
+  const isHidden = / \(((message|children)\) \(due|race|error|tries|quoted|emit) [\w-]{16}\)$/;
   const steps = entries
     .filter(({ kind, name }) => kind === "step" && !isHidden.test(name))
     .map(({ name, at, value }) => ({

@@ -21,7 +21,7 @@ export type StreamItem = Outcome | null;
 
 /** The value of a stored batch. */
 export interface StreamBatch {
-  /** The size of this batch and of all earlier ones. */
+  /** The size of this batch and of all earlier ones. It comes first, where SQL reads it. */
   readonly bytes: number;
   /** Consecutive items of one source each. */
   readonly runs: readonly (StreamSource & { readonly items: readonly StreamItem[] })[];

@@ -78,6 +78,30 @@ export function streamPageContract(name: string, make: MakeMeteredStore): void {
       expect((await page()).stream).toEqual({ text, isCut: false });
     });
 
+    it("has what a handler has emitted in its last try, and no bookkeeping", async () => {
+      const w = async ({ step, emit, receive }: HandlerContext) => {
+        await emit("> ");
+        let tries = 0;
+        const ask = async (): Promise<void> => {
+          tries += 1;
+          await emit(`try ${tries}`);
+          if (tries === 1) throw new Error("busy");
+        };
+        await step("model", ask).catch(() => step("model", ask));
+        await emit(new Date(0));
+        await receive("reply", { timeoutSeconds: 60 });
+      };
+      const meter = { sent() {}, received() {} };
+      const { scheduler, get } = await serviceOn((now) => make(now, meter), { work: { w } });
+      await scheduler.enqueue({ work: "w", id: "a" });
+      await scheduler.runDue();
+      const { stream, steps, waits }: QueueJobPage = await get("queue/jobs/a");
+      expect(stream?.text).toBe('> try 2\n"1970-01-01T00:00:00.000Z"\n');
+      expect([steps.map(({ label }) => label), waits.length]).toEqual([["model"], 1]);
+      const names = (await scheduler.job("a"))?.steps?.map(({ name }) => name);
+      expect(names).toEqual(["model"]);
+    });
+
     it.each<[string, readonly unknown[], string]>([
       ["split over strings", ["a ", ...SECRET, " b"], "a [redacted] b"],
       ["around another value", ["corr", 1, SECRET.slice(4)], "[redacted]\n1\n[redacted]"],
