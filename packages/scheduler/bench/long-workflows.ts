@@ -6,7 +6,12 @@ import type { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { createScheduler, type HandlerContext, type JobHandlers } from "@mesh/scheduler";
+import {
+  createScheduler,
+  type HandlerContext,
+  type JobHandlers,
+  type Middleware,
+} from "@mesh/scheduler";
 import { postgresStore } from "@mesh/scheduler/postgres";
 import { sqliteStore } from "@mesh/scheduler/sqlite";
 import pg from "pg";
@@ -112,17 +117,20 @@ async function turns(world: World, count: number): Promise<Figures> {
 async function replay(world: World): Promise<Figures> {
   const length = 10_000;
   const times: number[] = [];
-  const handler = async ({ step, snooze }: HandlerContext) => {
+  const handler = async ({ step, receive }: HandlerContext): Promise<void> => {
     const start = performance.now();
     for (let i = 0; i < length; i += 1) await step("s", () => ({ i }), { key: `${i}` });
     times.push(((performance.now() - start) * 1000) / length);
-    await step("wait", () => snooze({ seconds: 86_400 }));
+    for (let turn = 0; ; turn += 1) await receive("go", { ...DAY, key: `${turn}` });
   };
-  const first = world.schedulerOf({ handler });
-  const { id } = await first.enqueue({ work: "handler" });
+  // With middleware, the handler is never kept.
+  const middleware: Middleware[] = [(_, next) => next()];
+  const work = { long: { handler, middleware } };
+  const first = world.schedulerOf(work);
+  const { id } = await first.enqueue({ work: "long" });
   for (let run = 0; run < 12; run += 1) {
-    await (run < 9 ? first : world.schedulerOf({ handler })).runDue();
-    await first.promote(id);
+    await (run < 9 ? first : world.schedulerOf(work)).runDue();
+    await first.send(id, "go", true);
   }
   const [known, cold] = [median(times.slice(4, 9)), median(times.slice(9))];
   return { "µs a call": known, "µs with the read": cold };

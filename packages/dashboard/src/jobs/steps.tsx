@@ -45,7 +45,7 @@ function Step(props: {
 }) {
   const { step, waits, number } = props;
   const { kind, label, at, result, status } = step;
-  const isVoid = kind === "patch" ? !result : kind === "message" && result === undefined;
+  const isVoid = kind === "message" && result === undefined;
   return (
     <li>
       <div class="attempt-head">
@@ -75,7 +75,7 @@ function noteOf({ kind, label, result }: StepRow, waits: QueueJobPage["waits"]):
     case "message":
       return result === undefined ? "timed out" : "message received";
     case "patch":
-      return result ? "patch applied" : "patch skipped";
+      return "patch applied";
     case "children": {
       const { count } = result as { readonly count: number };
       return `created ${formatCount(count)} ${count === 1 ? "child" : "children"}`;

@@ -12,17 +12,14 @@ import { keepSecondsOf, type Retention } from "./writes.ts";
 // the failure or cancellation. So it survives a crash, is retried, and shows in every list like any
 // other Job. A callback would not do, as the process that ends a Job need not have its handler.
 
-const SUFFIX = ".onFailed";
-
 /** The name of the handler that calls this handler's `onFailed`. */
-const hookNameOf = (work: string): string => work + SUFFIX;
+const hookNameOf = (work: string): string => `${work}.onFailed`;
 
 /** The same for `undo`, followed by `onFailed`. A worker without `undo` does not claim it. */
 const undoNameOf = (work: string): string => `${work}.undo`;
 
-/** The inverse of `hookNameOf`, and the name itself for any other handler. */
-export const ownerOfHook = (work: string): string =>
-  work.endsWith(SUFFIX) ? work.slice(0, -SUFFIX.length) : work;
+/** The inverse of those two, and the name itself for any other handler. */
+export const ownerOfHook = (work: string): string => work.replace(/\.(onFailed|undo)$/, "");
 
 export const hasUndo = (definition: { readonly undo?: object | undefined } | undefined): boolean =>
   Object.keys(definition?.undo ?? {}).length > 0;

@@ -135,11 +135,17 @@ export function forgettingOf(past: readonly PastEntry[]): Forgetting | undefined
     origin?.after ?? Math.ceil(position.order) - 1;
   const cut = undone.reduce((least, { order = least }) => Math.min(least, order), Infinity);
   const start = undone.reduce((least, { entry }) => Math.min(least, afterOf(entry)), Infinity);
-  // The calls inside an undone step have ended before it. Children that were created before the
-  // cut cannot depend on an undone step, whenever they have ended.
-  const isForgotten = ({ order, entry }: PastEntry): boolean =>
-    (order ?? afterOf(entry)) >= cut ||
-    (entry.origin?.isNested === true && afterOf(entry) >= start);
+  const nested = undone.filter(({ entry }) => entry.origin?.isNested);
+  const mayEnclose = ({ order = 0, entry }: PastEntry): boolean =>
+    nested.some((one) => afterOf(one.entry) >= afterOf(entry) && (one.order ?? 0) < order);
+  // A step or children that began before the cut cannot depend on an undone step, whenever they
+  // have ended, unless the step contains one. The calls inside an undone step have ended before it.
+  const isForgotten = (call: PastEntry): boolean => {
+    const { name, order = 0, entry } = call;
+    if (afterOf(entry) >= cut) return true;
+    if (order >= cut && (parseName(name).kind !== "step" || mayEnclose(call))) return true;
+    return entry.origin?.isNested === true && afterOf(entry) >= start;
+  };
   const stored = past.filter(({ status }) => status === "stored");
   const calls = stored.filter(({ name }) => !BOOKKEEPING.test(name));
   const [forgotten, kept] = [calls.filter(isForgotten), calls.filter((one) => !isForgotten(one))];

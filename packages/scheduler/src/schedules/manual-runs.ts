@@ -102,12 +102,15 @@ export async function rerunRefusal(
     const [schedule] = await store.listSchedules({ uid: record.scheduleUid, limit: 1 });
     return schedule ? undefined : "its schedule was removed; enqueue a new Job";
   }
+  if (factsOf(record).undoes !== undefined) return UNDOES;
   if (mayLackDependencies(record)) {
     return "it never started, so its dependencies may not have succeeded; enqueue a new Job";
   }
   const [holder] = factsOf(record).unique === undefined ? [] : await keyHolders(store, [record]);
   return holder && `its key is in use by the Job ${holder.id}; wait for that Job or cancel it`;
 }
+
+const UNDOES = "it undoes the steps of another Job, which a copy could not; retry it instead";
 
 /** A rerun has no `after`, so it must not repeat a Job that its dependencies never let start. */
 const mayLackDependencies = (record: JobRecord): boolean =>
@@ -191,7 +194,8 @@ export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<st
   const stored = givenSpecOf(record) as EnqueuedSpec & StoredHooks;
   const { name, hasOnFailed, hasUndo, unchecked, given = DEFAULTED, ...job } = decodeInput(stored);
   const { store } = runtime;
-  const { unique, debounce, failure } = factsOf(record);
+  const { unique, debounce, failure, undoes } = factsOf(record);
+  if (undoes !== undefined) throw rangeError("conflict", `${id} cannot be rerun: ${UNDOES}`);
   if (mayLackDependencies(record)) {
     throw rangeError(
       "conflict",

@@ -10,6 +10,7 @@ import { syncCalls } from "../api/sync.ts";
 import { jobWaiter } from "../api/wait-for.ts";
 import { serviceHandler } from "../dashboard/service.ts";
 import { definitionsOf } from "../handlers/definitions.ts";
+import { clearJobCache } from "../handlers/steps/steps.ts";
 import { sharedInserts } from "../jobs/insert.ts";
 import { createCanceller } from "../manage/canceller.ts";
 import type { JobHandlers, WorkByName } from "../model/handler-context.ts";
@@ -165,6 +166,7 @@ export function createScheduler<W extends WorkByName>(options: SchedulerOptions<
           await Promise.all([stopping, running?.stop(drainMs)]);
           await withinGrace(Promise.all([canceller.close(), flush()]), options.graceSeconds);
           running = undefined;
+          clearJobCache(runtime);
           const usedMs = Math.max(0, systemClock.elapsed() - drainEndsAt);
           // Before the store closes, because a listener may use the scheduler.
           await runtime.listener?.drain((options.graceSeconds ?? GRACE_SECONDS) * 1000 - usedMs);

@@ -1,7 +1,7 @@
 import { checkFlowLimits, type FlowLimits } from "@mesh/concurrency";
 import { type Check, mapOf, nearestName, problem, quote } from "@mesh/input";
 import { isContract } from "../model/contract.ts";
-import { ownerOfHook } from "../model/failure-hook.ts";
+import { hookNamesOf, ownerOfHook } from "../model/failure-hook.ts";
 import type { WorkDefinition } from "../model/handler.ts";
 import { workName } from "./input.ts";
 
@@ -48,8 +48,12 @@ export const queueMembers: Check = (value, _, problems) => {
       refuse(`/queues/${work}`, `is the name of a handler in the queue ${queue}`, "rename it");
     } else if (outer !== queue) {
       refuse(`${at}/queue`, `names a handler that is in the queue ${outer}`, `use ${quote(outer)}`);
-    } else if (owner !== queue && handlers.get(owner)?.onFailed !== undefined) {
-      refuse(`${at}/queue`, `is the name under which onFailed of ${owner} runs`, "rename it");
+    } else if (hookNamesOf(owner, handlers.get(owner) ?? {}).includes(queue)) {
+      refuse(
+        `${at}/queue`,
+        `is the name under which ${queue.slice(owner.length + 1)} of ${owner} runs`,
+        "rename it",
+      );
     } else if (!queues.has(queue) && !handlers.has(queue)) {
       const similar = nearestName(queue, [...queues.keys(), ...handlers.keys()]);
       const add = "add it to the option queues, with the limits that its other workers have, or {}";

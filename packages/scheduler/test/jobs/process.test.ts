@@ -179,3 +179,27 @@ it("kept handlers that hold more than the heap fit it, and keep no process alive
   );
   expect([status, lines]).toEqual([0, ["300"]]);
 });
+
+it("a kept handler does not hold the input of each execution", { timeout: 120_000 }, () => {
+  const { status, lines } = run(
+    `
+    let now = 0;
+    const scheduler = schedulerOf(async ({ step, receive }) => {
+      for (let turn = 0; ; turn += 1) {
+        const key = String(turn);
+        const later = step("s", () => {}, { key, delaySeconds: 1 });
+        await Promise.race([later, receive("stop", { key, timeoutSeconds: 1e6 })]);
+      }
+    }, { store: memoryStore(() => now) });
+    await scheduler.enqueue({ work: "a", input: "x".repeat(200_000) });
+    const heapAfter = async (turns) => {
+      for (let turn = 0; turn < turns; turn += 1, now += 1_000) await scheduler.runDue();
+      globalThis.Bun ? Bun.gc(true) : gc();
+      return process.memoryUsage().heapUsed;
+    };
+    const before = await heapAfter(30);
+    console.log((await heapAfter(100)) - before < 10e6);`,
+    isBun ? [] : ["--expose-gc"],
+  );
+  expect([status, lines]).toEqual([0, ["true"]]);
+});

@@ -211,6 +211,26 @@ function waiting(storeAt: StoreAt): void {
 }
 
 function retries(storeAt: StoreAt): void {
+  it("a retry does not repeat a parallel step that has ended after an undone one", async () => {
+    const world = await agency(storeAt, async ({ step }, { run }) => {
+      const charge = () => setTimeout(50).then(() => world.effects.push("charge"));
+      await Promise.all([run("hotel"), step("charge", charge)]);
+      await run("pay");
+    });
+    expect(await world.start()).toEqual(["hotel", "charge", "-hotel"]);
+    world.down.clear();
+    await world.scheduler.retry("t");
+    expect(await world.run()).toEqual(["hotel", "pay"]);
+  });
+
+  it("a failed undoing can be retried, but not rerun", async () => {
+    const undo = { hotel: () => Promise.reject(new PermanentError("no")) };
+    const { start, undoers, scheduler } = await agency(storeAt, booking, { undo });
+    await start();
+    const [undoer] = await undoers();
+    await expect(scheduler.rerun(`${undoer?.id}`)).rejects.toThrow(/undoes .* retry it instead/);
+  });
+
   it("retries from the earliest undone step, each time with new keys", async () => {
     const keys: string[] = [];
     const world = await agency(storeAt, (context, tools) => {

@@ -1,13 +1,21 @@
 // Ends the operations of a handler that has returned or thrown, and stores what a replay needs.
 
 import { quote } from "@mesh/input";
-import { PermanentError } from "../../errors/errors.ts";
+import { isLastAttempt } from "@mesh/jobs";
+import { isPermanentError, PermanentError } from "../../errors/errors.ts";
 import { releaseInstanceTests } from "../../errors/instance-tests.ts";
 import { notesOf } from "../../model/job-state.ts";
 import { findStepAfterFailure, type Thrown } from "../../model/received-outcomes.ts";
 import { waitAtMost } from "../../runtime/clock.ts";
 import { doubtOf } from "../execution/errors.ts";
-import { type Steps, signalOf, snoozeOf, type Unmet } from "../execution/execution.ts";
+import {
+  type Execution,
+  type Steps,
+  signalOf,
+  snoozeOf,
+  stateOf,
+  type Unmet,
+} from "../execution/execution.ts";
 import { rateLimitOf } from "../execution/rate-limit.ts";
 import { warn } from "../execution/warnings.ts";
 import { isRace, useOf } from "./awaits.ts";
@@ -79,12 +87,17 @@ export async function close(
   } catch (storeError) {
     return { lateError: lateError ?? (ending && !isRateLimit ? undefined : storeError) };
   }
-  if (!state.hasReturned) keepJob(state, hadInstanceTests);
+  const goesOn =
+    isRateLimit || (ending ?? lateError) === undefined || mayBeRetried(execution, error);
+  if (!state.hasReturned && goesOn && !execution.abortReason) keepJob(state, hadInstanceTests);
   if (unmet && !lateError) return { unmet, notes: { reportedUpTo: reportedUpTo(state, unmet) } };
   const steps = (ending ?? lateError) ? findStepAfterFailure(outcomes.received, error) : undefined;
   const doubt = doubtOf(lateError) ?? (steps && { kind: "stepAfterFailure" as const, ...steps });
   return { lateError, notes: doubt && { doubt } };
 }
+
+const mayBeRetried = (execution: Execution, error: unknown): boolean =>
+  !isPermanentError(error) && !isLastAttempt(stateOf(execution), execution.runtime.store.now());
 
 /** What follows the last outcome is new after a snooze, because `snoozes` has changed. */
 function reportedUpTo({ loop, execution }: StepsState, unmet: readonly Unmet[]): number {

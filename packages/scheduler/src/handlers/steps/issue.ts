@@ -69,13 +69,13 @@ function begin(
   const earlier = issued.get(operation.stored);
   if (earlier) {
     // The retry of a step issues the operations of its earlier try again.
-    if (isNested && earlier.item.callers.some(({ isRetried }) => isRetried)) {
-      earlier.item.callers = callers;
+    if (isNested && earlier.callers.some(({ isRetried }) => isRetried)) {
+      earlier.callers = callers;
+      if (earlier.item) earlier.item.callers = callers;
       return earlier.promise;
     }
     // A loop may repeat a wait that has lost a race. It then continues the same wait.
-    const isPending = earlier.item.isParked || pending.has(earlier.item.operation);
-    const isLoser = operation.mayWait && isPending && useOf(earlier.item.node) === "dropped";
+    const isLoser = operation.mayWait && earlier.item && useOf(earlier.item.node) === "dropped";
     if (operation.key !== undefined || operation.kind === "patch" || isLoser)
       return earlier.promise;
     throw new PermanentError(`${step()} is used twice: give each step its own name, or a key`);
@@ -102,7 +102,7 @@ function begin(
   };
   outcomes.indexes.set(operation.stored, index);
   noteReaction(state);
-  issued.set(operation.stored, { item, promise });
+  issued.set(operation.stored, { item, promise, callers });
   launch(state, item);
   return promise;
 }

@@ -5,10 +5,11 @@ import { getHeapStatistics } from "node:v8";
 import { budgetOf } from "@mesh/jobs/internal";
 import { realTimers } from "../../model/real-timers.ts";
 import { keyText } from "../../model/records.ts";
+import type { WorkerRuntime } from "../../runtime/context.ts";
 import { type Execution, stateOf } from "../execution/execution.ts";
 import type { StoredJournal } from "./stored-journal.ts";
 
-/** A journal that costs little more to read than a cache entry does to keep. */
+/** A smaller journal is not cached, because it costs little to read. */
 const MIN_BYTES = 4 * 1024;
 /** The cache's share of the heap's limit, and the most that it takes of a large heap. */
 const BOUND = { share: 0.25, maxBytes: 512 * 2 ** 20 };
@@ -37,7 +38,13 @@ interface CachedJob {
   readonly handler: KeptHandler | undefined;
 }
 
-const caches = /* @__PURE__ */ new WeakMap<Execution["runtime"], JobCache<CachedJob>>();
+/** By a scheduler's definitions, which all copies of its runtime share. */
+const caches = /* @__PURE__ */ new WeakMap<object, JobCache<CachedJob>>();
+
+const cacheOf = (runtime: WorkerRuntime): JobCache<CachedJob> =>
+  caches.getOrInsertComputed(runtime.definitions ?? runtime, () => jobCache());
+
+export const clearJobCache = (runtime: WorkerRuntime): void => cacheOf(runtime).clear();
 
 export function cacheJob(
   execution: Execution,
@@ -46,10 +53,12 @@ export function cacheJob(
 ): void {
   if (journal.bytes < MIN_BYTES && handler === undefined) return;
   journal.hasQuoted ||= execution.hasQuoted;
-  const cache = caches.get(execution.runtime) ?? jobCache<CachedJob>();
-  caches.set(execution.runtime, cache);
   const job = { epoch: epochOf(execution), journal, handler };
-  cache.set(keyText(execution.record), job, journal.bytes + (handler?.bytes ?? 0));
+  cacheOf(execution.runtime).set(
+    keyText(execution.record),
+    job,
+    journal.bytes + (handler?.bytes ?? 0),
+  );
 }
 
 export const keptHandlerOf = (execution: Execution): KeptHandler | undefined =>
@@ -58,12 +67,12 @@ export const keptHandlerOf = (execution: Execution): KeptHandler | undefined =>
 /** Removes the Job from the cache, so that no two executions share its journal. */
 export function takeJournal(execution: Execution): StoredJournal | undefined {
   const journal = cachedJob(execution)?.journal;
-  caches.get(execution.runtime)?.delete(keyText(execution.record));
+  cacheOf(execution.runtime).delete(keyText(execution.record));
   return journal;
 }
 
 function cachedJob(execution: Execution): CachedJob | undefined {
-  const job = caches.get(execution.runtime)?.get(keyText(execution.record));
+  const job = cacheOf(execution.runtime).get(keyText(execution.record));
   return job?.journal.unconfirmed === 0 && job.epoch === epochOf(execution) ? job : undefined;
 }
 
@@ -80,6 +89,7 @@ function epochOf(execution: Execution): string {
 export interface JobCache<Value> {
   get(key: string): Value | undefined;
   delete(key: string): void;
+  clear(): void;
   /** Adds an entry of this estimated size, and drops the oldest others beyond the bound. */
   set(key: string, value: Value, bytes: number): void;
 }
@@ -108,6 +118,7 @@ export function jobCache<Value>(memory: ReadMemory = readMemory): JobCache<Value
   return {
     get: (key) => slots.get(key)?.value,
     delete: drop,
+    clear: () => slots.keys().forEach(drop),
     set(key, value, bytes) {
       drop(key);
       const { limit, used } = memory();

@@ -42,7 +42,11 @@ export function keepJob(state: StepsState, needsInstanceTests: boolean): void {
 
 function keep(state: StepsState, stored: StoredJournal, needsInstanceTests: boolean): KeptHandler {
   const waits = pendingOf(state);
-  for (const item of waits) removePending(state, item);
+  for (const item of waits) {
+    removePending(state, item);
+    // They hold this execution, which a wait that is never opened again would keep in memory.
+    Object.assign(item, { condition: undefined, start: undefined });
+  }
   state.watcher.pause();
   state.execution.watcher = undefined;
   return {

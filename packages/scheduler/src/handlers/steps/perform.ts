@@ -44,7 +44,7 @@ import { addUnissued, removeUnissued } from "./unissued.ts";
 
 /** Opens a new operation, or one that has waited in a kept handler. */
 export function launch(state: StepsState, item: PendingOperation): void {
-  Object.assign(item, { issuedAt: realTimers.now(), condition: undefined, start: undefined });
+  item.issuedAt = realTimers.now();
   addPending(state, item);
   // Clear only the promise-tracking region, so that a step keeps the caller's `AsyncLocalStorage`.
   const start = (): void =>
@@ -61,6 +61,7 @@ async function perform(state: StepsState, item: PendingOperation): Promise<void>
     removePending(state, item);
     const [{ kind, name }, { order }] = [operation, item.position as Position];
     if (kind !== "patch") outcomes.received.push({ ...item.origin, kind, name, order, failure });
+    release(state, item);
     return state.execution.dropReason === undefined;
   };
   try {
@@ -90,6 +91,13 @@ async function perform(state: StepsState, item: PendingOperation): Promise<void>
     };
   }
   changed(state);
+}
+
+/** Keeps only the promise of an ended operation, whose closures hold its execution and arguments. */
+function release({ outcomes: { issued } }: StepsState, item: PendingOperation): void {
+  const earlier = issued.get(item.operation.stored);
+  if (earlier?.item === item) earlier.item = undefined;
+  item.node.operation = undefined;
 }
 
 /** Keeps a `PermanentError` that comes too late for the handler, so that it fails the Job. */

@@ -1,4 +1,4 @@
-// The state of the operations in one execution of a handler. Each part names the file that owns it.
+// The state of the operations in one invocation of a handler. Each part names the file that owns it.
 
 import { isInStep } from "../../model/handler-frame.ts";
 import type { Origin, Position } from "../../model/journal-entries.ts";
@@ -20,7 +20,7 @@ export interface PendingOperation {
   readonly operation: Operation;
   readonly node: Node;
   readonly origin: Origin;
-  /** The number of earlier operations in this execution. */
+  /** The number of earlier operations in this invocation. */
   readonly index: number;
   /** The real time at which the operation was last opened. */
   issuedAt: number;
@@ -57,7 +57,14 @@ export interface PendingOperation {
   handOver?: () => void;
 }
 
-/** The operations and outcomes of one execution of a handler. Owned by `perform.ts`. */
+interface IssuedOperation {
+  readonly promise: Promise<unknown>;
+  /** Undefined once the handler has the outcome. */
+  item: PendingOperation | undefined;
+  callers: readonly Region[];
+}
+
+/** The operations and outcomes of one invocation of a handler. Owned by `perform.ts`. */
 export interface Outcomes {
   readonly pending: Map<Operation, PendingOperation>;
   /** How many of those are in each state. */
@@ -65,10 +72,7 @@ export interface Outcomes {
   /** Those in the state `ending`, by their `turn`, with the next one last. */
   readonly ending: { readonly item: PendingOperation; readonly turn: number }[];
   /** The operations that have not failed, by their stored names. */
-  readonly issued: Map<
-    string,
-    { readonly item: PendingOperation; readonly promise: Promise<unknown> }
-  >;
+  readonly issued: Map<string, IssuedOperation>;
   /** The index of the last operation with each stored name. */
   readonly indexes: Map<string, number>;
   readonly unissued: Unissued;

@@ -21,7 +21,7 @@ import { newUnissued } from "./unissued.ts";
 import { type Allowance, watchWithHooks } from "./with-hooks.ts";
 import { watchWithoutHooks } from "./without-hooks.ts";
 
-export { type KeptHandler, keptHandlerOf } from "./job-cache.ts";
+export { clearJobCache, type KeptHandler, keptHandlerOf } from "./job-cache.ts";
 export { saveQuoted } from "./journal.ts";
 export { MAX_ABANDONED_MS } from "./loop.ts";
 export { decodeStepResult } from "./step-results.ts";

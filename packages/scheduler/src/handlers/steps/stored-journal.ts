@@ -84,7 +84,7 @@ export function addRow(
   { kind, name, value, at }: JournalRow,
   parsed: Partial<Entry> = JSON.parse(value ?? "{}"),
 ): StoredOperation | undefined {
-  // Only a release that stores origins gives the database each name as it is.
+  // A release without origins may have escaped the name, so its rows cannot be anchors.
   if (parsed.position && (parsed.origin || kind === "outcome")) journal.anchor = { kind, name, at };
   if (kind === "step") return addEntry(journal, { name, value, at }, parsed);
   journal.bytes += sizeOf(value) - sizeOf(journal.outcomes.get(name));
