@@ -93,7 +93,7 @@ async function perform(state: StepsState, item: PendingOperation): Promise<void>
   changed(state);
 }
 
-/** Keeps only the promise of an ended operation, whose closures hold its execution and arguments. */
+/** Keeps only the promise of an ended operation, whose closures hold its execution. */
 function release({ outcomes: { issued } }: StepsState, item: PendingOperation): void {
   const earlier = issued.get(item.operation.stored);
   if (earlier?.item === item) earlier.item = undefined;

@@ -1,4 +1,4 @@
-// The state of the operations in one invocation of a handler. Each part names the file that owns it.
+// The state of the operations in one invocation of a handler. Each part names its owning file.
 
 import { isInStep } from "../../model/handler-frame.ts";
 import type { Origin, Position } from "../../model/journal-entries.ts";
