@@ -1,8 +1,10 @@
+import { setTimeout } from "node:timers/promises";
 import { promiseHooks } from "node:v8";
 import { context, trace } from "@opentelemetry/api";
 import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { jobCache } from "../../src/handlers/steps/job-cache.ts";
+import { keeping } from "../../src/handlers/steps/kept.ts";
 import { sqliteStore } from "../support/internal-stores.ts";
 import { schedulerOf } from "../support/one-handler.ts";
 import { installSdk } from "../support/opentelemetry.ts";
@@ -22,6 +24,35 @@ it("the test scheduler replays a long handler at each wait", async () => {
     for (const key of "abc") await given.step("later", () => 1, { key, delaySeconds: 1 });
   });
   expect([(await run()).status, invocations]).toEqual(["succeeded", 4]);
+});
+
+itExceptOnBun("a handler that keeps running is still invoked anew once it is old", async () => {
+  const { maxAgeMs } = keeping;
+  onTestFinished(() => void Object.assign(keeping, { maxAgeMs }));
+  const { run, counts } = jobOn(storeAt).worker(async (given) => {
+    await manySteps(given);
+    for (const key of "ab") await given.step("s", () => 1, { key, delaySeconds: 1 });
+  });
+  await run();
+  await run(1);
+  expect(counts.invocations).toBe(1);
+  keeping.maxAgeMs = 0;
+  await run(1);
+  expect(counts.invocations).toBe(2);
+});
+
+it("a long handler that begins with a query repeats it after each wait", async () => {
+  let isUnsubscribed = false;
+  const { worker, job } = jobOn(storeAt);
+  const { run } = worker(async (given) => {
+    if (await setTimeout(1, isUnsubscribed)) return "unsubscribed";
+    await manySteps(given);
+    return given.step("mail", () => "sent", { delaySeconds: 1 });
+  });
+  await run();
+  isUnsubscribed = true;
+  await run(1);
+  expect((await job()).result).toBe("unsubscribed");
 });
 
 itExceptOnBun("promise hooks are off while a handler is kept", async () => {

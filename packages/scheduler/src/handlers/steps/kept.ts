@@ -5,6 +5,7 @@
 import { roundOf } from "@mesh/jobs/internal";
 import { holdInstanceTests } from "../../errors/instance-tests.ts";
 import type { StoredOperation } from "../../model/journal-entries.ts";
+import { realTimers } from "../../model/real-timers.ts";
 import { type Execution, stateOf } from "../execution/execution.ts";
 import { hasPlain, useOf } from "./awaits.ts";
 import type { Failures } from "./failures.ts";
@@ -16,8 +17,13 @@ import type { Node } from "./promise-graph.ts";
 import { type PendingOperation, pendingOf, removePending, type StepsState } from "./state.ts";
 import type { StoredJournal } from "./stored-journal.ts";
 
-/** A handler with fewer calls is replayed, which costs less than a round trip. Tests lower it. */
-export const keeping = { minCalls: 20 };
+/** Tests change these. */
+export const keeping = {
+  /** A handler with fewer calls is replayed, which costs less than a round trip. */
+  minCalls: 20,
+  /** An older invocation is replayed, which renews what it has fetched outside steps. */
+  maxAgeMs: 600_000,
+};
 
 /** The estimated size in memory of a call that a handler has made, without its result. */
 const CALL_BYTES = 1_500;
@@ -75,7 +81,8 @@ const mayContinue = ({ mustReplay, abortReason, completing }: Execution): boolea
 async function prepare(kept: Kept, next: Execution): Promise<(() => void) | undefined> {
   const { execution: previous, outcomes } = kept.state;
   const [journal, failures] = [outcomes.journal as Journal, outcomes.failures as Failures];
-  if (!hasSameContext(previous, next)) return undefined;
+  const isOld = realTimers.now() - kept.state.invokedAt > keeping.maxAgeMs;
+  if (isOld || !hasSameContext(previous, next)) return undefined;
   // The replay meets the same error, and handles it.
   const read = await journal.refresh(next).catch(() => undefined);
   const ofFailures = read?.isWhole === false ? failures.readNew() : undefined;

@@ -154,6 +154,8 @@ export interface Loop {
  */
 export interface StepsState {
   readonly execution: Execution;
+  /** The real time of the handler's first call. */
+  readonly invokedAt: number;
   /** Ends an execution without its handler, whose calls stay pending. */
   dropHandler(execution: Execution, reason: unknown): void;
   /** What the calls of this execution share, created on first use. */

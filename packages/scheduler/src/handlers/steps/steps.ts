@@ -3,6 +3,7 @@
 import { currentTask } from "@mesh/jobs";
 import { readJob } from "../../model/job-state.ts";
 import { inRegion, unseen } from "../../model/neutral-context.ts";
+import { realTimers } from "../../model/real-timers.ts";
 import type { JobRecord } from "../../model/records.ts";
 import { type Execution, type Steps, signalOf } from "../execution/execution.ts";
 import { type ChildWaits, childrenOperation, childWaitsOf } from "./children.ts";
@@ -59,9 +60,12 @@ function hasWaited(record: JobRecord): boolean {
 
 export function createSteps(execution: Execution, dropHandler: StepsState["dropHandler"]): Steps {
   const watcher = execution.watcher as Watcher;
+  // A handler that begins with a query may count on repeating it, as to see that it should end.
+  if (watcher.graph.plain) execution.mustReplay = true;
   const hasHandlerEnded = ["succeeded", "failed"].includes(execution.handlerStatus);
   const state: StepsState = {
     execution,
+    invokedAt: realTimers.now(),
     watcher,
     dropHandler,
     outcomes: {
