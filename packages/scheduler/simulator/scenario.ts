@@ -63,7 +63,7 @@ export interface Input {
 
 type WrittenAsSteps = "patched" | "emit";
 
-/** The behaviour that makes a handler call each function of its context but those and `enqueue*`. */
+/** The behaviour that makes a handler call each other function of its context but `enqueue*`. */
 export const CONTEXT_CALLS: Readonly<
   Record<
     Exclude<FunctionsOf<HandlerContext>, `enqueue${string}` | WrittenAsSteps>,

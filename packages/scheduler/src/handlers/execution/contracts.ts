@@ -53,8 +53,8 @@ function reported(execution: Execution, json: string): string {
 }
 
 /**
- * Validates a value for `progress`, `emit` or `complete`, and returns the schema's output. Throws if
- * it is invalid. The schema must be synchronous, because the caller may change the value next.
+ * Validates a value for `progress`, `emit` or `complete`, and returns the schema's output. Throws
+ * if it is invalid. The schema must be synchronous, because the caller may change the value next.
  */
 export function parseNow(
   execution: Execution,

@@ -1,5 +1,5 @@
 // Stores the items of a Job's stream in order, one batch at a time, in the format of
-// `model/stream.ts`. Only the worker with the Job's lease can write, so it numbers the items itself.
+// `model/stream.ts`. Only the worker with the Job's lease can write, so it numbers the items.
 
 import { realTimers } from "../../model/real-timers.ts";
 import { batchNameOf, type StreamBatch, type StreamSource } from "../../model/stream.ts";

@@ -4,7 +4,7 @@
 //
 // - A step that runs again starts with a reset.
 // - A stretch that an earlier execution has completed emits nothing.
-// - Any other stretch skips the values that it repeats, and starts over with a reset if one differs.
+// - Any other stretch skips the values that it repeats, and starts with a reset if one differs.
 
 import { PermanentError, typeError } from "../../errors/errors.ts";
 import { isInHandler } from "../../model/handler-frame.ts";
@@ -31,20 +31,11 @@ import type { Operation } from "./operation.ts";
 import type { Region } from "./promise-graph.ts";
 import { handled } from "./rejections.ts";
 import { hasGoneOnAfter } from "./replay.ts";
-import { callersOf, pendingOf, type StepsState } from "./state.ts";
+import { callersOf, type Emitter, pendingOf, type StepsState } from "./state.ts";
 
 /** With more than this waiting to be stored, `emit` waits for the store. */
 const MAX_UNSAVED_BYTES = 2 ** 20;
 const RESET = "null";
-
-/** The stream of one execution. Its functions take effect in the order of their calls. */
-export interface Emitter {
-  emit(value: unknown): Promise<void>;
-  /** Adds a reset if this step has emitted before. */
-  restart(step: Operation): void;
-  /** Stores all that has been emitted. Undefined if nothing is left to store. */
-  flush(): Promise<void> | undefined;
-}
 
 interface Source {
   readonly shown: StreamSource;

@@ -12,7 +12,7 @@ import { inSpanOf, signalOf, stateOf } from "../execution/execution.ts";
 import { currentTime } from "../execution/outage.ts";
 import { rateLimitOf } from "../execution/rate-limit.ts";
 import { isInLoser, isRace, operationsIn, plainAwaitsIn, racesOf, useOf } from "./awaits.ts";
-import { type Emitter, emitterOf } from "./emit.ts";
+import { emitterOf } from "./emit.ts";
 import { type Failures, failuresOf } from "./failures.ts";
 import { type Journal, journalOf, operationJournalOf, tooManyCalls } from "./journal.ts";
 import { afterNextPoll, changed, fail, suspend } from "./loop.ts";
@@ -28,6 +28,7 @@ import { ignoreIfUnhandled } from "./rejections.ts";
 import { detourOf, hasLostRace, isOvertaken } from "./replay.ts";
 import {
   addPending,
+  type Emitter,
   hasFailed,
   isStopping,
   mayNeedHooks,

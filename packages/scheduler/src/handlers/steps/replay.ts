@@ -55,7 +55,7 @@ export async function noteTimerWin(state: StepsState, race: Node): Promise<Error
 
 /**
  * Whether an earlier execution has run all the code that follows this outcome, as far as its next
- * outcome or a wait. A later outcome does not prove that, because its step may have run in parallel.
+ * outcome or a wait. A later outcome does not prove that, as its step may have run in parallel.
  */
 export function hasGoneOnAfter({ outcomes, loop }: StepsState, order: number): boolean {
   return order < outcomes.storedAfter || (order <= loop.reportedUpTo && !loop.wasUnwatched);

@@ -6,7 +6,6 @@ import type { ReceivedOutcome, Thrown } from "../../model/received-outcomes.ts";
 import { type Execution, isInterruption, type Unmet } from "../execution/execution.ts";
 import { awaitsOperation, useOf } from "./awaits.ts";
 import type { ChildWaits } from "./children.ts";
-import type { Emitter } from "./emit.ts";
 import type { Failures } from "./failures.ts";
 import type { Journal } from "./journal.ts";
 import type { Condition, Operation, Ready } from "./operation.ts";
@@ -146,6 +145,15 @@ export interface Loop {
   readonly deferred: (() => void)[];
   isPumping?: boolean;
   wake?: () => void;
+}
+
+/** The stream of one execution. Its functions take effect in order. Owned by `emit.ts`. */
+export interface Emitter {
+  emit(value: unknown): Promise<void>;
+  /** Adds a reset if this step has emitted before. */
+  restart(step: Operation): void;
+  /** Stores all that has been emitted. Undefined if nothing is left to store. */
+  flush(): Promise<void> | undefined;
 }
 
 /**
