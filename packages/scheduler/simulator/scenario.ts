@@ -114,8 +114,8 @@ export interface TransactionPlan {
   readonly rollsBack?: true;
 }
 
-/** A deploy calls `start`, `register` and `stop`. */
-export type Method = Exclude<keyof Scheduler, "start" | "register" | "stop">;
+/** A deploy calls `start`, `register` and `stop`. Streams have a property of their own. */
+export type Method = Exclude<keyof Scheduler, "start" | "register" | "stop" | "watch">;
 
 export type Action =
   /** `#2` stands for the id of the third Job, `#-1` for the newest, `#busy` for a running one. */

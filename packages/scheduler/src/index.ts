@@ -21,8 +21,10 @@ export type { GroupLimitsPage, GroupLimitsQuery, GroupScope, QueueCalls } from "
 export type { RegisterCalls, Registered } from "./api/register.ts";
 export type { BackfillQuery, RunsQuery, ScheduleCalls } from "./api/schedules.ts";
 export type { MessageCalls, SendOptions, Sent } from "./api/send.ts";
+export type { StreamEntry, WatchOptions } from "./api/stream-reader.ts";
 export type { SyncCalls, Synced, SyncOptions } from "./api/sync.ts";
 export type { FinishedJob, WaitCalls, WaitOptions } from "./api/wait-for.ts";
+export type { WatchCalls } from "./api/watch.ts";
 export { toExpress } from "./dashboard/handler.ts";
 export type { Authorize, Permission } from "./dashboard/routes.ts";
 export type { CallError, CallErrorCode, StoreErrorCode } from "./errors/errors.ts";

@@ -28,6 +28,7 @@ import { checkOptions, checkRunDue, type SchedulerOptions } from "./service/opti
 import { type RunDueOptions, type RunDueResult, withNextDueAt } from "./service/run-due.ts";
 import { passOnce, virtualWorker } from "./service/run-once.ts";
 import { boundToTransaction, runtimeOf, withTransactions } from "./service/runtime.ts";
+import { virtualWatch } from "./service/virtual-watch.ts";
 import { storeInMemory, withStoppedClock } from "./stores/sqlite/test-stores.ts";
 import type { Store } from "./stores/store.ts";
 import type { JobWithMail } from "./stores/waits.ts";
@@ -149,7 +150,7 @@ export function createTestScheduler<W extends WorkByName>(
       next = await passOnce(await ready(), worker, isDone);
       if (await isDone?.()) return;
     }
-    now = end;
+    now = Math.max(now, end);
   };
   const checkCaller = handlerWarning();
   const scheduler: TestScheduler<W> = {
@@ -205,6 +206,9 @@ export function createTestScheduler<W extends WorkByName>(
         ...(await unreadView(store, job)),
       } as FinishedJob<Result>;
     },
+    watch: virtualWatch(ready, (isDone) =>
+      withWorker((worker) => runUntil(worker, now + DEFAULT_WAIT_SECONDS * 1000, isDone)),
+    ) as TestScheduler<W>["watch"],
     async runDue(settings = {}) {
       checkRunDue(settings);
       const { maxSeconds = Infinity } = settings;

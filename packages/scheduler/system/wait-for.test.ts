@@ -52,7 +52,7 @@ async function setUp(handler: Handler = () => 1) {
   return { schema, admin, newProcess, worker, id, row, warnings };
 }
 
-const READ = /"isFlagged"|j\.status not in/;
+const READ = /"isFlagged"|select asked\.value/;
 const NOTIFICATION = /pg_notify.*"ended /;
 
 async function completeInTransaction({ complete }: HandlerContext, pool: pg.Pool) {

@@ -29,6 +29,14 @@ const work = satisfying(
   (value) => typeof value === "string" || isPlainMap(value),
   "a definition, or the name of a handler",
 );
+const signal = satisfying(
+  (value) => typeof Object(value).throwIfAborted === "function",
+  "an AbortSignal",
+);
+const cursor = satisfying(
+  (value) => value === null || typeof value === "string",
+  "the cursor of an entry",
+);
 const span = { namespace, key: keyName, from: anyValue, to: anyValue, only: anyValue };
 
 /** The options of each call. The call itself checks the values that are marked `anyValue`. */
@@ -61,14 +69,8 @@ const OPTIONS = {
   resumeWork: { namespace, group: keyName },
   setLimits: { namespace, group: keyName },
   groupLimits: { namespace, group: keyName, cursor: string, limit: wholeNumber(1, 1_000) },
-  waitFor: {
-    namespace,
-    timeoutSeconds: duration,
-    signal: satisfying(
-      (value) => typeof Object(value).throwIfAborted === "function",
-      "an AbortSignal",
-    ),
-  },
+  waitFor: { namespace, timeoutSeconds: duration, signal },
+  watch: { namespace, work, after: cursor, signal },
   whyJob: { namespace },
   job: { namespace, work, steps: flag },
   retry: { namespace, discardMessage: discarded, force: flag },

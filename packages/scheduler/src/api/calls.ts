@@ -15,6 +15,7 @@ import type { ScheduleCalls } from "./schedules.ts";
 import type { MessageCalls } from "./send.ts";
 import type { SyncCalls } from "./sync.ts";
 import type { WaitCalls } from "./wait-for.ts";
+import type { WatchCalls } from "./watch.ts";
 
 /** The calls that a scheduler and a test scheduler share. */
 export type SchedulerCalls<W extends WorkByName = Handlers> = ScheduleCalls &
@@ -29,4 +30,5 @@ export type SchedulerCalls<W extends WorkByName = Handlers> = ScheduleCalls &
   FlowCalls<W> &
   QueueCalls &
   RegisterCalls<W> &
-  WaitCalls;
+  WaitCalls &
+  WatchCalls<W>;

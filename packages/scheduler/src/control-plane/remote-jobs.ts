@@ -114,6 +114,7 @@ export function remoteJobs(database: SqlDatabase): RemoteJobs {
         if (renamed.length === 0) return false;
         await send(ofJobs.insert, [insertRows([successorOf(before, job)])]);
         await database.notify("jobs", send);
+        await database.notify("ended", send, [keyText(before)]);
         return true;
       }),
   };

@@ -1,5 +1,5 @@
 // A contract is a definition without its handler, for a process that only enqueues. Its schemas
-// type the handler's context, `send` and `job`.
+// type the handler's context, `send`, `job` and `watch`.
 
 import type { InputSchema, Snoozed, WorkContract, WorkDefinition } from "./handler.ts";
 import type { FailedJobContext, HandlerContext, ReceiveOptions } from "./handler-context.ts";
@@ -23,6 +23,7 @@ export function defineWork<
   ResultSchema extends WorkDefinition["result"] = WorkDefinition["result"],
   Progress extends WorkDefinition["progress"] = WorkDefinition["progress"],
   Messages extends WorkDefinition["messages"] = WorkDefinition["messages"],
+  Stream extends WorkDefinition["stream"] = WorkDefinition["stream"],
 >(
   definition: Omit<WorkDefinition<Input, Result, Given>, "handler" | "onFailed" | SchemaField> & {
     readonly [Key in Keys]?: unknown;
@@ -31,16 +32,18 @@ export function defineWork<
     readonly result?: ResultSchema;
     /** The schema of what the handler passes to `progress`. */
     readonly progress?: Progress;
+    /** The schema of what the handler passes to `emit`. */
+    readonly stream?: Stream;
     /** The schema of each message that the handler can `receive`, by name. */
     readonly messages?: Messages;
     /** Runs at least once after a Job has failed for good: see `WorkDefinition`. */
     onFailed?(job: FailedJobContext<Given>): unknown;
   } & NoInfer<"handler" extends Keys ? { readonly handler: object } : unknown> &
-    Handling<ResultSchema, TypedContext<Input, ResultSchema, Progress, Messages>, Result>,
+    Handling<ResultSchema, TypedContext<Input, ResultSchema, Progress, Messages, Stream>, Result>,
 ): ("handler" extends Keys
   ? WorkDefinition<NoInfer<Input>, NoInfer<Result>, NoInfer<Given>>
   : WorkContract<NoInfer<Input>, NoInfer<Given>>) &
-  NoInfer<Schemas<ResultSchema, Progress, Messages>> {
+  NoInfer<Schemas<ResultSchema, Progress, Messages, Stream>> {
   const isDefinition = typeof definition !== "object" || "handler" in Object(definition);
   return (isDefinition ? definition : { ...definition, "~contract": {} }) as never;
 }
@@ -49,7 +52,7 @@ export function defineWork<
 export const isContract = (work: unknown): work is WorkContract =>
   typeof work === "object" && work !== null && "~contract" in work && !("handler" in work);
 
-type SchemaField = "result" | "progress" | "messages";
+type SchemaField = "result" | "progress" | "messages" | "stream";
 
 /** What a schema accepts. */
 export type GivenTo<Schema> = Schema extends InputSchema<infer Given, unknown> ? Given : unknown;
@@ -64,8 +67,13 @@ type IfNamed<Messages, Then, Else> = undefined extends Messages
     ? Else
     : Then;
 
-type Schemas<Result, Progress, Messages> = IfTyped<Result, { readonly result: Result }, unknown> &
+type Schemas<Result, Progress, Messages, Stream> = IfTyped<
+  Result,
+  { readonly result: Result },
+  unknown
+> &
   IfTyped<Progress, { readonly progress: Progress }, unknown> &
+  IfTyped<Stream, { readonly stream: Stream }, unknown> &
   IfNamed<Messages, { readonly messages: Messages }, unknown>;
 
 /** The compiler resolves this before it reads the handler, so a literal there keeps its type. */
@@ -81,16 +89,22 @@ interface WithHandler<Context, Result> {
 
 type Returned<Value> = Value | Snoozed | PromiseLike<Value | Snoozed>;
 
-type TypedContext<Input, Result, Progress, Messages> =
-  unknown extends Schemas<Result, Progress, Messages>
+type TypedContext<Input, Result, Progress, Messages, Stream> =
+  unknown extends Schemas<Result, Progress, Messages, Stream>
     ? HandlerContext<Input>
-    : Omit<HandlerContext<Input>, "progress" | "receive"> &
+    : Omit<HandlerContext<Input>, "progress" | "emit" | "receive"> &
         TypedProgress<Progress> &
+        TypedEmit<Stream> &
         IfNamed<Messages, TypedReceive<Messages>, Pick<HandlerContext, "receive">>;
 
 interface TypedProgress<Progress> {
   /** Publishes the output of the schema `progress`, and throws for a value that it refuses. */
   progress(this: void, value: GivenTo<Progress>): void;
+}
+
+interface TypedEmit<Stream> {
+  /** Appends the output of the schema `stream` to the Job's stream, or rejects if it refuses. */
+  emit(this: void, value: GivenTo<Stream>): Promise<void>;
 }
 
 interface TypedReceive<Messages> {
@@ -110,11 +124,15 @@ export type ContextOf<Work> = TypedContext<
   Work extends { readonly input?: infer Schema } ? OutputOf<NonNullable<Schema>> : unknown,
   Field<Work, "result">,
   Field<Work, "progress">,
-  Field<Work, "messages">
+  Field<Work, "messages">,
+  Field<Work, "stream">
 >;
 
 /** What is stored of the values of `progress`. */
 export type ProgressOf<Work> = Stored<OutputOf<Field<Work, "progress">>>;
+
+/** What is stored of the values of `emit`. */
+export type StreamValueOf<Work> = Stored<OutputOf<Field<Work, "stream">>>;
 
 /** The names of a definition's messages, or any name if it lists none. */
 export type MessageName<Work> = string &

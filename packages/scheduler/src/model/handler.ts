@@ -228,7 +228,7 @@ export interface UndoContext<Input = unknown, Result = any> {
 export interface WorkContract<Input = unknown, Given = Input>
   extends Omit<
     WorkDefinition<Input, unknown, Given>,
-    "handler" | "result" | "progress" | "messages"
+    "handler" | "result" | "progress" | "messages" | "stream"
   > {
   readonly "~contract": object;
 }

@@ -1,6 +1,7 @@
 import { acceptingDefinitions } from "../api/by-definition.ts";
 import type { SchedulerCalls } from "../api/calls.ts";
 import { flowCalls, type QueuePauses } from "../api/flow.ts";
+import { jobWatcher } from "../api/job-watcher.ts";
 import type { Handlers } from "../api/jobs.ts";
 import { jobCalls, manageCalls } from "../api/jobs.ts";
 import { queueCalls } from "../api/queues.ts";
@@ -8,6 +9,7 @@ import { scheduleCalls } from "../api/schedules.ts";
 import { type SendOptions, sender } from "../api/send.ts";
 import { syncCalls } from "../api/sync.ts";
 import { jobWaiter } from "../api/wait-for.ts";
+import { jobStreams } from "../api/watch.ts";
 import { serviceHandler } from "../dashboard/service.ts";
 import { definitionsOf } from "../handlers/definitions.ts";
 import { clearJobCache } from "../handlers/steps/steps.ts";
@@ -89,7 +91,9 @@ export function createScheduler<W extends WorkByName>(options: SchedulerOptions<
 
   const runtime = withRecorder({ ...runtimeOf(options, definitions), calls: () => scheduler });
   const { open, openNow, abandonOpening, close } = storeOpener(runtime);
-  const waiter = jobWaiter(open);
+  const watcher = jobWatcher();
+  const waiter = jobWaiter(open, watcher);
+  const streams = jobStreams(open, watcher);
   const runner = dueRunner(runtime, open, handlers, options);
   const works = (): readonly string[] => [...handlers.keys()];
   const onCancelled = (): void => running?.worker.renewSoon();
@@ -101,6 +105,7 @@ export function createScheduler<W extends WorkByName>(options: SchedulerOptions<
   const send = boundToTransaction(store, sender(open));
   const calls = withTransactions(store, {
     waitFor: waiter.waitFor,
+    watch: streams.watch as Scheduler<W>["watch"],
     ...scheduleCalls(open, works),
     ...manageCalls(open, onCancelled),
     ...syncCalls(open),
@@ -172,6 +177,7 @@ export function createScheduler<W extends WorkByName>(options: SchedulerOptions<
           await runtime.listener?.drain((options.graceSeconds ?? GRACE_SECONDS) * 1000 - usedMs);
           drainEndsAt = Infinity;
           waiter.close();
+          streams.close();
           await withinGrace(close(), options.graceSeconds);
         },
         (before) => withinGrace(before, options.graceSeconds),

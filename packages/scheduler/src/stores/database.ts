@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { isCallError, typeError } from "../errors/errors.ts";
-import type { RemoteEnds } from "./ends.ts";
+import type { JobChanges } from "./job-changes.ts";
 import type { NewsListener, StoreWarning, Topic } from "./notifications.ts";
 
 /** Runs one SQL statement and returns its rows, in a transaction or with its own commit. */
@@ -52,7 +52,7 @@ export interface Database extends Dialect {
   /** Returns an `Exec` that sends its statements in the caller's transaction. */
   within(transaction: unknown): Exec;
   onNews(listener: NewsListener): () => void;
-  readonly remoteEnds: RemoteEnds;
+  readonly jobChanges: JobChanges;
   readonly onWarning?: ((listener: (warning: StoreWarning) => void) => () => void) | undefined;
   /**
    * Reports inserted rows, so that PostgreSQL's planner statistics are refreshed as tables grow.

@@ -172,8 +172,8 @@ export interface JobDataStore {
   edit(job: JobRecord, edits: readonly EntryEdit[]): Promise<number | undefined>;
   /** Updates a Job in a caller's open transaction. False after a version conflict. */
   saveWithin(transaction: unknown, write: JobWrite): Promise<boolean>;
-  /** The `keys` whose Job is pending or running. */
-  unfinished(keys: readonly JobKey[]): Promise<readonly JobKey[]>;
+  /** Those of `keys` whose Job has finished or does not exist. */
+  finished(keys: readonly JobKey[]): Promise<readonly JobKey[]>;
 
   dependencies(jobs: readonly JobKey[]): Promise<readonly EdgeState[]>;
   /** For each of the `jobs`, up to `limit` edges from the Jobs that still wait for it. */

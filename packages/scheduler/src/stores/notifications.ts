@@ -2,13 +2,14 @@ import { isChild, storedState } from "../model/job-state.ts";
 import { isLeased, isQueued } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 import type { Scope } from "./flow.ts";
+import type { JobChange } from "./job-changes.ts";
 
 /**
  * The topic of a notification. `changes` concerns a claimed Job or a worker's definitions. `waits`
  * says that the sender is about to wake Jobs, so that another worker does it if the sender dies.
- * `ended` lists keys of Jobs in place of handlers, and goes to `onRemoteEnd` instead of `onNews`.
+ * A `JobChange` lists keys of Jobs in place of handlers, and does not go to `onNews`.
  */
-export type Topic = "jobs" | "schedules" | "changes" | "events" | "output" | "waits" | "ended";
+export type Topic = "jobs" | "schedules" | "changes" | "events" | "output" | "waits" | JobChange;
 
 /**
  * Receives a notification. `works` are the handlers whose Jobs are concerned, if the sender knows

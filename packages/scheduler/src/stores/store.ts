@@ -15,9 +15,9 @@ import type {
   ScheduleRecord,
 } from "../model/records.ts";
 import type { SyncedList } from "../model/schedule.ts";
-import type { JobEnds } from "./ends.ts";
 import type { Exchange } from "./exchange.ts";
 import type { FlowStore, WorkGroup } from "./flow.ts";
+import type { JobChanges } from "./job-changes.ts";
 import type { JobDataStore } from "./job-data.ts";
 import type {
   Buckets,
@@ -69,7 +69,7 @@ export interface WriteStore extends Store {
   readonly streams: StreamStore;
   readonly mailbox: Mailbox;
   readonly wakes: WakeStore;
-  readonly ends: JobEnds;
+  readonly jobChanges: JobChanges;
   readonly sweeps: SweepStore;
   readonly settings: SettingStore;
   readonly transactions: CallerTransactions;

@@ -204,8 +204,7 @@ function saverOf(
       marks.delete(source);
     };
     await Promise.all(others.map((one) => saveMark(one)));
-    if (first === undefined)
-      return saveEntry(execution, batch, (job, entry) => store.streams.append(job, [entry]));
+    if (first === undefined) return saveEntry(execution, batch);
     return saveMark(first, (job, mark) =>
       store.streams.append(job, [{ ...batch, at: mark.at }, mark]),
     );

@@ -1,4 +1,4 @@
-import type { JobKey, JobRecord } from "../../model/records.ts";
+import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import type { Row } from "../database.ts";
 import type { JobDriver, SqlDatabase } from "../sql/base/dialect.ts";
 import { isFirstSuccess, isFresh } from "../sql/base/job-rows.ts";
@@ -35,7 +35,7 @@ export function batchWrites(
         .then(({ completed, flagged, hasAwaited }) => {
           void notifyEnds(
             database,
-            flagged.map((i) => jobs[i] as JobRecord),
+            flagged.map((i) => keyText(jobs[i] as JobRecord)),
           );
           if (hasAwaited) onAwaited();
           return completed.map((i) => jobs[i] as JobRecord);
@@ -86,7 +86,7 @@ export const successValues = (jobs: readonly JobRecord[]): readonly unknown[] =>
 export interface Written {
   /** The indexes of the stored Jobs in the list of successes that was sent. */
   readonly completed: readonly number[];
-  /** Those of `completed` that `waitFor` has flagged. */
+  /** Those of `completed` that are flagged for `waitFor` or `watch`. */
   readonly flagged: readonly number[];
   readonly updated: readonly (JobKey & Row)[];
   readonly leased: readonly JobKey[];

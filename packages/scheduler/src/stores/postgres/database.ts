@@ -1,10 +1,10 @@
 import { performance } from "node:perf_hooks";
 import { type Database, type Exec, ignoreEnded, type Statement } from "../database.ts";
-import type { RemoteEnds, UnfinishedJob } from "../ends.ts";
+import type { JobFlags, OpenJob } from "../job-changes.ts";
 import { emitter, type PeerChannel, type StoreWarning, type Topic } from "../notifications.ts";
 import { INDEX_ORDER, select } from "../sql/base/builder.ts";
 import type { SqlDatabase, SqlDialect } from "../sql/base/dialect.ts";
-import { JOB_KEY, keyRows } from "../sql/base/job-rows.ts";
+import { IS_CLAIMED, JOB_KEY, keyRows } from "../sql/base/job-rows.ts";
 import { MAIN_QUERY, postgresDialect } from "../sql/postgres-dialect.ts";
 import { type DatabaseClock, databaseClock } from "./clock.ts";
 import { commitWatcher } from "./commit-watcher.ts";
@@ -36,7 +36,7 @@ import { type CallerExec, isCallerExec, within } from "./transaction.ts";
 import { limiter } from "./waiting.ts";
 
 const QUIET_MS = 250;
-/** How long no Job is flagged for `waitFor` after the server has refused to. */
+/** How long no Job is flagged after the server has refused to. */
 const REFUSED_MS = 10_000;
 const REFUSALS: readonly string[] = [LOCK_TIMEOUT, PERMISSION_DENIED, READ_ONLY];
 
@@ -99,7 +99,7 @@ export function postgresDatabase(
     if (xid !== undefined) watcher.add(xid, topic, works);
   };
   const dialect = postgresDialect((name) => `${prefix}.${name}`);
-  const flag = endFlagger(sessions, dialect);
+  const flag = jobFlagger(sessions, dialect);
   const database: SqlDatabase = {
     ...dialect,
     async open() {
@@ -150,10 +150,12 @@ export function postgresDatabase(
     },
     within,
     onNews: notifier.onNews,
-    remoteEnds: {
-      onRemoteEnd: notifier.onRemoteEnd,
-      isListening: notifier.peers.isConnected,
-      flag: async (keys) => (settings.mayUpdate ? flag(keys) : undefined),
+    jobChanges: {
+      ...notifier.jobChanges,
+      flags: {
+        ...notifier.inSql,
+        set: async (keys) => (settings.mayUpdate ? flag(keys) : undefined),
+      },
     },
     onWarning(listener) {
       const unsubscribe = warnings.listen(listener);
@@ -173,27 +175,28 @@ export function postgresDatabase(
 }
 
 /**
- * Builds `flag`. Its commit does not wait for the disk or a standby, so it holds its row locks only
- * briefly; a flag that a crash loses only leaves the Job to the poll.
+ * Builds `JobFlags.set`. Its commit does not wait for the disk or a standby, so it holds its row
+ * locks only briefly. The poll after a crash sets a lost flag again.
  */
-function endFlagger(sessions: PooledSessions, { table, rows }: SqlDialect): RemoteEnds["flag"] {
-  const unfinished = `${rows(JOB_KEY)} i
+function jobFlagger(sessions: PooledSessions, { table, rows }: SqlDialect): JobFlags["set"] {
+  const isUnfinished = "j.status || '' in ('pending', 'running')";
+  const open = `${rows(JOB_KEY)} i
     join ${table("jobs")} j on j.namespace = i."namespace" and j.id = i."id"
-    where j.status || '' in ('pending', 'running')`;
+    where (${isUnfinished} or ${IS_CLAIMED})`;
   const text = `with flagged as (
       update ${table("jobs")} set notifies_end = true
       where (namespace, id) in (
-        select j.namespace, j.id from ${unfinished} and not j.notifies_end
+        select j.namespace, j.id from ${open} and not j.notifies_end
         for no key update of j skip locked)
       returning namespace, id)
-    select j.namespace, j.id,
+    select j.namespace, j.id, ${isUnfinished} as "isUnfinished",
       j.notifies_end or (j.namespace, j.id) in (select * from flagged) as "isFlagged"
-    from ${unfinished} and (select set_config('synchronous_commit', 'off', true)) is not null
+    from ${open} and (select set_config('synchronous_commit', 'off', true)) is not null
     ${INDEX_ORDER}`;
   let refusedAt = -Infinity;
   return async (keys) => {
     if (performance.now() - refusedAt < REFUSED_MS) return undefined;
-    const send = ({ exec }: Session) => select<UnfinishedJob>(exec, text, [keyRows(keys)]);
+    const send = ({ exec }: Session) => select<OpenJob>(exec, text, [keyRows(keys)]);
     return sessions.withSession(send, { retriesLocks: false }).catch((error: unknown) => {
       // A server that refuses the write, as during an index build, may still allow a read.
       if (!REFUSALS.includes(sqlStateOf(error))) throw error;

@@ -3,7 +3,7 @@ import type { Instant } from "@mesh/input";
 import { FOREVER } from "@mesh/views";
 import { interleave } from "../../model/collections.ts";
 import { isLeased } from "../../model/phase.ts";
-import type { JobKey, JobRecord, JobWrite } from "../../model/records.ts";
+import { type JobKey, type JobRecord, type JobWrite, keyText } from "../../model/records.ts";
 import type { Row } from "../database.ts";
 import {
   type Exchange,
@@ -141,7 +141,7 @@ export function postgresExchange(database: SqlDatabase, options: ExchangeOptions
     const rows = await options.call(session, "exchange", values, lockMs);
     const written = writtenBy(rows);
     const { hasAwaited } = written;
-    const flagged = written.flagged.map((i) => successes[i] as JobRecord);
+    const flagged = written.flagged.map((i) => keyText(successes[i] as JobRecord));
     void notifyEnds(database, [...flagged, ...flaggedEnds(written.updated)]);
     const completed = written.completed.map((i) => successes[i] as JobRecord);
     const stored = storedOf(writes, completed, others, written.updated);

@@ -1,6 +1,6 @@
 import { rangeError } from "../../errors/errors.ts";
 import type { Statement } from "../database.ts";
-import type { EndListener } from "../ends.ts";
+import { type ChangeListener, isJobChange, type JobChanges } from "../job-changes.ts";
 import {
   emitter,
   type NewsListener,
@@ -57,11 +57,12 @@ export function notifications({ pool, listen, schema, sessions, warn }: Notifica
    * claims.
    */
   let ticket = randomTicket();
-  const ends = emitter<Parameters<EndListener>>();
+  const ownChanges = emitter<Parameters<ChangeListener>>();
   /** The keys of the ended Jobs that wait for an earlier notification of such keys to be sent. */
   const unsentEnds: string[] = [];
   let isSendingEnds = false;
   const canListen = listen !== pool || sizeOf(pool) > 1;
+  const isListening = (): boolean => listenerOf(listen).isListening?.(channel) ?? false;
   const callListeners: NewsListener = (...news) => {
     for (const listener of listeners) listener(...news);
   };
@@ -78,7 +79,8 @@ export function notifications({ pool, listen, schema, sessions, warn }: Notifica
       onNotification(payload) {
         const { topic, sender, number, list } = parsePayload(payload);
         if (topic === PEERS) messages.emit(list ?? []);
-        else if (sender !== self && topic !== "ended") callListeners(topic as Topic, list, number);
+        else if (sender !== self && !isJobChange(topic))
+          callListeners(topic as Topic, list, number);
       },
       poll: () => ALL_TOPICS.forEach((topic) => void callListeners(topic)),
       warn(warning) {
@@ -109,26 +111,33 @@ export function notifications({ pool, listen, schema, sessions, warn }: Notifica
     isSendingEnds = false;
   };
   return {
-    onRemoteEnd(listener: EndListener): () => void {
-      const unlisten = ends.listen(listener);
-      if (!canListen) return unlisten;
-      const leave = listenerOf(listen).subscribe({
-        channel,
-        pool,
-        exec: sessions.exec,
-        isOptional: true,
-        onNotification(payload) {
-          if (!payload.startsWith("ended ")) return;
-          const { sender, list } = parsePayload(payload);
-          if (sender !== self) listener(list);
-        },
-        poll: () => listener(),
-        warn: ignore,
-      });
-      return () => {
-        unlisten();
-        leave();
-      };
+    jobChanges: {
+      announce: ownChanges.emit,
+      onOwn: ownChanges.listen,
+      onRemote(listener) {
+        if (!canListen) return ignore;
+        return listenerOf(listen).subscribe({
+          channel,
+          pool,
+          exec: sessions.exec,
+          isOptional: true,
+          onNotification(payload) {
+            const [topic] = payload.split(" ", 1);
+            if (!isJobChange(topic)) return;
+            const { sender, list } = parsePayload(payload);
+            if (sender !== self) listener(topic, list);
+          },
+          poll: () => listener(),
+          warn: ignore,
+        });
+      },
+      isListening,
+    } satisfies JobChanges,
+    /** The members of `JobFlags` that build a notification in SQL. */
+    inSql: {
+      sender: `${self}.0`,
+      notifyEmitted: (key: string): string => `pg_notify('${channel}',
+        'emitted ' || $2::text || ' ' || json_build_array(${key})::text)::text`,
     },
     onNews(listener: NewsListener) {
       if (!canListen) {
@@ -142,7 +151,7 @@ export function notifications({ pool, listen, schema, sessions, warn }: Notifica
       };
     },
     peers: {
-      isConnected: () => listenerOf(listen).isListening?.(channel) ?? false,
+      isConnected: isListening,
       send: (message) => send(payloadOf(PEERS, self, message)),
       listen: messages.listen,
     } satisfies PeerChannel,
@@ -150,7 +159,7 @@ export function notifications({ pool, listen, schema, sessions, warn }: Notifica
     /** After a commit: notifies this process at once, and the others soon. */
     async notify(topic: Topic, works: Works): Promise<void> {
       if (topic === "ended") {
-        ends.emit(works);
+        ownChanges.emit(topic, works);
         for (const key of works ?? []) unsentEnds.push(key);
         if (!isSendingEnds) void sendEnds();
         return nextTick();

@@ -182,10 +182,15 @@ export function jobDataStatements(dialect: SqlDialect) {
         and j.id ${among(`select value from ${jsonValues("$2")}`)}
       ${INDEX_ORDER}`,
 
-    unfinished: `select j.namespace, j.id
-      from ${rows(JOB_KEY)} i
-      join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"
-      where j.status not in ('succeeded', 'failed', 'cancelled')`,
+    /**
+     * Of the `keyText` in the JSON array $1, lists those whose Job is not pending or running. With
+     * a batch of rows, SQLite would run the statement once for each key.
+     */
+    finished: `select asked.value from ${jsonValues("$1")} asked
+      where (select j.status in ('pending', 'running') from ${jobs} j
+        where j.namespace = substr(asked.value, 1, ${strpos}(asked.value, '/') - 1)
+          and j.id = substr(asked.value, ${strpos}(asked.value, '/') + 1)) is not true
+      ${INDEX_ORDER}`,
 
     held: `select i."namespace" as namespace, i."id" as id from ${rows(JOB_KEY)} i
       where (select ${isHeld(jobs, data, asId)} from ${jobs} j

@@ -102,7 +102,12 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
       if (mayFreeOthers) await database.notify("jobs", own, [HAS_NOTICES]);
       return true;
     },
-    unfinished: (keys) => byKeys(sql.unfinished, keys),
+    async finished(keys) {
+      const textOf = (key: JobKey): string => keyText(key).toWellFormed();
+      const rows = await exec(sql.finished, [JSON.stringify(keys.map(textOf))]);
+      const finished = new Set(rows.map(({ value }) => value));
+      return rows.length === 0 ? [] : keys.filter((key) => finished.has(textOf(key)));
+    },
     dependencies: (jobs) => byKeys(sql.dependencies, jobs),
     dependents: async (jobs, limit) =>
       (await hasEdges()) ? select<Edge>(exec, sql.dependents, [keyRows(jobs), limit]) : [],

@@ -6,8 +6,8 @@ import { keyText } from "../../model/records.ts";
 import { splitWrites } from "../../model/sizes.ts";
 import { scheduleWokenBy } from "../../model/writes.ts";
 import { type Exec, ignoreEnded, type Row, type Rows, type Statement } from "../database.ts";
-import { jobEnds } from "../ends.ts";
 import type { Exchange } from "../exchange.ts";
+import { endedBy } from "../job-changes.ts";
 import { statusAfterRemoval } from "../job-data.ts";
 import { oversizeOf } from "../listing.ts";
 import { entryOfDeleted, parentKeyOf } from "../needed-outcomes.ts";
@@ -42,14 +42,14 @@ export interface Waker {
 export function jobMethods(database: SqlDatabase, driver: JobDriver, waker: Waker) {
   const sql = jobStatements(database);
   const { exec, now } = database;
-  const { ends, announceEnds } = jobEnds(database.remoteEnds);
+  const { jobChanges } = database;
   /**
    * A batch write of SQLite does not tell whether its Jobs have dependents, so any may. A worker in
    * another process checks that after each commit anyway.
    */
   const mayBeAwaited = (): boolean => !database.isShared && waker.isLocal();
   const announce = (writes: readonly JobWrite[], hasEdges = false): void => {
-    announceEnds(writes);
+    jobChanges.announce("ended", endedBy(writes));
     for (const topic of notificationsOf(writes)) {
       void database.notify(
         topic,
@@ -87,7 +87,7 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver, waker: Wake
   };
   return {
     exchange,
-    ends,
+    jobChanges,
     async saveJobs(all) {
       let written: readonly JobKey[] = [];
       for (const writes of splitWrites(all)) {
@@ -218,22 +218,32 @@ export async function writeJobs(
     const stored = writes.filter(({ before }) => known.has(keyText(before)));
     for (const statement of relatedWrites(sql, stored)) await exec(...statement);
   }
-  await notifyEnds(database, flaggedEnds(rows), exec === database.exec ? undefined : exec);
+  await notifyEnds(
+    database,
+    endsToNotify(database, writes, rows),
+    exec === database.exec ? undefined : exec,
+  );
   return written;
 }
 
-/** Among the rows that `update` returns, the ended Jobs that `waitFor` has flagged. */
-export const flaggedEnds = (rows: readonly Row[]): readonly JobKey[] =>
-  rows.filter((row) => row.notifies_end).map(keyOf);
+/** Among the rows that `update` returns, the ended Jobs that are flagged. */
+export const flaggedEnds = (rows: readonly Row[]): readonly string[] =>
+  rows.filter((row) => row.notifies_end).map((row) => keyText(keyOf(row)));
 
-/** Notifies the callers of `waitFor` that these Jobs have ended, once `transaction` commits. */
+/** The same, or all ends of these writes if the database has no flags. */
+export const endsToNotify = (
+  { jobChanges }: SqlDatabase,
+  writes: readonly JobWrite[],
+  rows: readonly Row[],
+): readonly string[] => (jobChanges.flags ? flaggedEnds(rows) : endedBy(writes));
+
+/** Notifies `waitFor` and `watch` that these Jobs have ended, once `transaction` commits. */
 export async function notifyEnds(
   database: SqlDatabase,
-  jobs: readonly JobKey[],
+  keys: readonly string[],
   transaction?: Exec,
 ): Promise<void> {
-  if (jobs.length === 0) return;
-  await database.notify("ended", transaction, jobs.map(keyText)).catch(ignoreEnded);
+  if (keys.length > 0) await database.notify("ended", transaction, keys).catch(ignoreEnded);
 }
 
 interface CallerContext {

@@ -8,8 +8,8 @@ import type { Columns, Results, Row, Statement } from "../database.ts";
 import type { EntryWrite, JobDataEntry, JobDataStore } from "../job-data.ts";
 import { worksOf } from "../notifications.ts";
 import { entryNameOf, type WaitStore } from "../waits.ts";
-import { INDEX_ORDER } from "./base/builder.ts";
-import type { SqlDatabase, SqlDialect } from "./base/dialect.ts";
+import { INDEX_ORDER, nameWithin } from "./base/builder.ts";
+import type { SqlDatabase } from "./base/dialect.ts";
 import { JOB_KEY, keyRows } from "./base/job-rows.ts";
 import { flowStatements } from "./flow-statements.ts";
 import { jobStatements } from "./job-statements.ts";
@@ -35,8 +35,11 @@ type EntryWriteMethods = "writeStep" | "writeReport" | "tryWriteSteps" | "tryWri
 
 export function entryWriteMethods(database: SqlDatabase): Pick<JobDataStore, EntryWriteMethods> {
   const sql = writeStatements(database);
-  const write = (text: string, writes: readonly EntryWrite[]) =>
-    database.exec(text, [{ columns: ENTRY, items: writes.map(rowOf) }]);
+  const write = async (text: string, writes: readonly EntryWrite[]) => {
+    const rows = await database.exec(text, valuesOf(database, writes));
+    announceEmitted(database, rows);
+    return rows;
+  };
   const tryWrite = async (text: string, writes: readonly EntryWrite[]) => {
     // One statement cannot write a row twice, so it skips all but the first write of each.
     const byRow = Map.groupBy(writes, (one) => rowKeyOf(rowOf(one)));
@@ -61,13 +64,20 @@ export function waitWriteMethods(
   const insertChildren = jobStatements(database).insertIf(sql.isNewCall);
   const write = (job: JobRecord, entries: readonly JobDataEntry[]): Statement => [
     sql.steps,
-    [{ columns: ENTRY, items: entries.map((entry) => rowOf({ job, entry })) }],
+    valuesOf(
+      database,
+      entries.map((entry) => ({ job, entry })),
+    ),
   ];
   const hasApplied = ([first = []]: Results): boolean => first.length > 0;
   return {
     watch: (job, entries) =>
       execAll([[sql.watch, versionOf(job)], write(job, entries)]).then(hasApplied),
-    writeEntries: (job, entries) => execAll([write(job, entries)]).then(hasApplied),
+    async writeEntries(job, entries) {
+      const results = await execAll([write(job, entries)]);
+      announceEmitted(database, results.flat());
+      return hasApplied(results);
+    },
     markRead: (job, entries, message) =>
       execAll([
         write(job, entries),
@@ -109,6 +119,18 @@ export function waitWriteMethods(
   };
 }
 
+/** The values of a statement that writes entries. */
+function valuesOf({ jobChanges }: SqlDatabase, writes: readonly EntryWrite[]): unknown[] {
+  const entries = { columns: ENTRY, items: writes.map(rowOf) };
+  return jobChanges.flags ? [entries, jobChanges.flags.sender] : [entries];
+}
+
+/** Tells the readers in this process of the stored entries. The statement has told the others. */
+function announceEmitted({ jobChanges }: SqlDatabase, stored: readonly Row[]): void {
+  const emitted = stored.filter(({ kind }) => kind === "stream" || kind === "progress");
+  if (emitted.length > 0) jobChanges.announce("emitted", emitted.map(keyText as never));
+}
+
 const versionOf = (job: JobRecord): unknown[] => [
   job.namespace,
   job.id,
@@ -127,11 +149,24 @@ const rowKeyOf = (row: Row): string => `${keyText(row as never)}\n${row.kind}\n$
  * `i` is the batch of entries in $1. In a statement without it, $1 to $4 are the namespace, id,
  * creation time and version of the Job.
  */
-function writeStatements(dialect: SqlDialect) {
+function writeStatements(dialect: SqlDatabase) {
   const { table, rows, seq, nextSeq, rowLock, returningChanged, isRowLocked = "false" } = dialect;
   const [jobs, data] = [table("jobs"), table("job_data")];
+  const { flags } = dialect.jobChanges;
+  const entry = nameWithin(data);
+  /**
+   * A returned column that notifies the readers of a flagged Job of an entry of this kind. With
+   * `lock`, it also sees a flag that was set after the statement began.
+   */
+  const notifying = (kind: JobDataEntry["kind"], lock = ""): string =>
+    flags
+      ? `, case when ${entry}.kind = '${kind}' then case when (
+          select w.notifies_end from ${jobs} w
+          where w.namespace = ${entry}.namespace and w.id = ${entry}.id ${lock})
+        then ${flags.notifyEmitted(`${entry}.namespace || '/' || ${entry}.id`)} end end as sent`
+      : "";
   /** Builds the upsert of the entries whose Job `c` meets `guard`. */
-  const upsert = (guard: string, alsoSet = ""): string => `insert into ${data} (
+  const upsert = (guard: string, sent: string, alsoSet = ""): string => `insert into ${data} (
       namespace, id, created_at, kind, name, value, at)
     select c.namespace, c.id, c.created_at, i."kind", i."name", i."value", i."at"
     from ${rows(ENTRY)} i
@@ -139,7 +174,7 @@ function writeStatements(dialect: SqlDialect) {
     where c.created_at + 0 = i."createdAt" and ${guard}
     on conflict (namespace, id, created_at, kind, name)
     do update set value = excluded.value, at = excluded.at ${alsoSet}
-    ${returningChanged("namespace, id, kind, name")}`;
+    ${returningChanged(`namespace, id, kind, name${sent}`)}`;
   const takesReport = `(c.version = i."version"
     or c.version = i."version" + 1 and c.status = 'succeeded')`;
   const isUnchanged = "namespace = $1 and id = $2 and created_at + 0 = $3 and version = $4";
@@ -150,16 +185,23 @@ function writeStatements(dialect: SqlDialect) {
         and substr(d.value, 1, ${IDENTIFYING_LENGTH}) = $8)`;
   /** An overwritten entry moves to the end, where workers that know the journal read on. */
   const upsertSteps = (lock: string): string =>
-    upsert(`c.version = i."version" ${rowLock(lock)}`, `, ${seq} = ${nextSeq}`);
+    upsert(
+      `c.version = i."version" ${rowLock(lock)}`,
+      notifying("stream", "for share"),
+      `, ${seq} = ${nextSeq}`,
+    );
   return {
     steps: upsertSteps("for share of c"),
 
     unlockedSteps: upsertSteps("for share of c skip locked"),
 
-    reports: upsert(takesReport),
+    reports: upsert(takesReport, notifying("progress")),
 
     /** Skips locked Jobs, because an open transaction that deletes a Job locks its entries too. */
-    unlockedReports: upsert(`${takesReport} and not coalesce(${isRowLocked}, false)`),
+    unlockedReports: upsert(
+      `${takesReport} and not coalesce(${isRowLocked}, false)`,
+      notifying("progress"),
+    ),
 
     watch: `update ${jobs} set has_waits = true where ${isUnchanged} returning id`,
 

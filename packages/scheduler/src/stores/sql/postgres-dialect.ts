@@ -53,6 +53,7 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     bytewise: `collate "C"`,
     asId: `collate "default"`,
     strpos: "strpos",
+    digestOf: (text) => `hashtextextended(${text}, 0)`,
     jsonArrayOf: "json_agg",
     lastFailure: LAST_FAILURE,
     updateFrom: (columns) => `from ${rows(columns)} i`,

@@ -11,7 +11,7 @@ import { JOB_KEY } from "./base/job-rows.ts";
 import { JOB_J, messageRows } from "./base/message-rows.ts";
 import { EDGE, HAS_ENDED } from "./job-data-statements.ts";
 import { jobStatements } from "./job-statements.ts";
-import { type Waker, writeRows } from "./jobs.ts";
+import { endsToNotify, notifyEnds, type Waker, writeRows } from "./jobs.ts";
 import { LISTED_COLUMNS, readListed } from "./large-jobs.ts";
 
 /** The most dependency edges that one statement changes, because any number can wait for a Job. */
@@ -89,7 +89,9 @@ export function sqlWakes(database: SqlDatabase, { lockEdges }: JobDriver): SqlWa
       if (items.length > 0) statements.push([sql.dismiss, [{ columns: SPENT_NOTICE, items }]]);
       if (edges.length > 0) statements.push([sql.forget, [{ columns: SPENT_EDGE, items: edges }]]);
       const results = await execAll([...statements, [sql.pending, []]]);
-      const count = results.slice(0, updates.length).flat().length;
+      const updated = results.slice(0, updates.length).flat();
+      const count = updated.length;
+      await notifyEnds(database, endsToNotify(database, writes, updated));
       if (count > 0) await database.notify("jobs", undefined, worksOf([...woken.values()]));
       const dismissed = items.length > 0 ? results[updates.length] : [];
       return {

@@ -53,9 +53,8 @@ interface Source {
 
 /** Calls `notify` soon after commits of other connections. Returns the function that stops it. */
 export function watchChanges(source: Source, notify: NewsListener): () => void {
-  const { dataVersion, logPath, read } = source;
+  const { read } = source;
   const { queuedHandlers } = jobStatements(SQLITE_DIALECT);
-  let version = dataVersion();
   let digest: unknown;
   let knownPauses = new Set<string>();
   const announce = async (): Promise<void> => {
@@ -76,12 +75,19 @@ export function watchChanges(source: Source, notify: NewsListener): () => void {
     if (row?.digest !== digest) notify("changes");
     digest = row?.digest;
   };
+  return watchCommits(source, announce);
+}
+
+/** Calls `onCommit` soon after commits of other connections, and again if it rejects. */
+export function watchCommits(source: Source, onCommit: () => unknown): () => void {
+  const { dataVersion, logPath } = source;
+  let version = dataVersion();
   const poll: Polling["poll"] = async () => {
     const current = dataVersion();
     if (current === undefined) return "unknown";
     if (current === version) return "same";
     try {
-      await announce();
+      await onCommit();
       version = current;
       return "changed";
     } catch {

@@ -4,12 +4,12 @@ import type { Instant } from "@mesh/input";
 import { LostRaceError, StoreError } from "../../errors/errors.ts";
 import { realTimers, yieldToIo } from "../../model/real-timers.ts";
 import type { Database, Exec, Row } from "../database.ts";
-import { NO_REMOTE_ENDS } from "../ends.ts";
+import { type ChangeListener, isJobChange } from "../job-changes.ts";
 import { emitter, type NewsListener, type StoreWarning, type Topic } from "../notifications.ts";
 import { isRows } from "../sql/base/builder.ts";
 import type { SqlDatabase } from "../sql/base/dialect.ts";
 import type { InternalStore } from "../store.ts";
-import { watchChanges } from "./changes.ts";
+import { watchChanges, watchCommits } from "./changes.ts";
 import { untilFree } from "./commits.ts";
 import { SQLITE_DIALECT } from "./dialect.ts";
 import {
@@ -68,7 +68,11 @@ export function sqliteDatabase(
   driver: SqliteDriver | undefined,
   mode: OpenMode,
 ): FileDatabase {
-  const { current, opened, checked, prepareWithin, ...lifecycle } = fileHandle(name, driver, mode);
+  const { current, opened, checked, prepareWithin, onOwn, onRemote, ...lifecycle } = fileHandle(
+    name,
+    driver,
+    mode,
+  );
   const broadcast = (topic: Topic, works?: readonly string[]): void => {
     for (const user of current()?.users ?? []) user.notify(topic, works);
   };
@@ -141,11 +145,7 @@ export function sqliteDatabase(
     sendWithin,
     notifyLater,
     notify,
-    // Any commit of another connection may have ended a Job, and each is announced as `events`.
-    remoteEnds: {
-      ...NO_REMOTE_ENDS,
-      onRemoteEnd: (listener) => lifecycle.onNews((topic) => topic === "events" && listener()),
-    },
+    jobChanges: { announce: broadcast, onOwn, onRemote, isListening: () => true },
     grew: () => undefined,
   };
 }
@@ -153,9 +153,11 @@ export function sqliteDatabase(
 /** One store's handle on a database file, which other stores of the process may have open too. */
 function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMode) {
   const topics = emitter<Parameters<NewsListener>>();
+  const ownChanges = emitter<Parameters<ChangeListener>>();
   const warnings = emitter<[StoreWarning]>();
   const user: FileUser = {
-    notify: topics.emit,
+    notify: (topic, ...rest) =>
+      isJobChange(topic) ? ownChanges.emit(topic, rest[0]) : topics.emit(topic, ...rest),
     warn: warnings.emit,
     canWarn: warnings.hasListeners,
   };
@@ -206,6 +208,8 @@ function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMod
       throw explained(error);
     }
   };
+  const read: Exec = async (text, values) => opened().commits.read(text, values);
+  const source = { dataVersion: () => file?.dataVersion(), logPath: () => `${path}-wal`, read };
   let stopWatching: (() => void) | undefined;
   return {
     current: () => file,
@@ -252,8 +256,6 @@ function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMod
     onNews(listener: NewsListener): () => void {
       const end = topics.listen(listener);
       if (name === IN_MEMORY || mode.lock === "exclusive") return end;
-      const read: Exec = async (text, values) => opened().commits.read(text, values);
-      const source = { dataVersion: () => file?.dataVersion(), logPath: () => `${path}-wal`, read };
       stopWatching ??= watchChanges(source, topics.emit);
       return () => {
         end();
@@ -262,6 +264,10 @@ function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMod
         stopWatching = undefined;
       };
     },
+    onOwn: ownChanges.listen,
+    /** An exclusive lock still allows the connections of a caller's transactions. */
+    onRemote: (listener: ChangeListener): (() => void) =>
+      name === IN_MEMORY ? () => undefined : watchCommits(source, listener),
     onWarning: warnings.listen,
   };
 }

@@ -109,6 +109,7 @@ export const SQLITE_DIALECT: SqlDialect = {
   bytewise: "",
   asId: "",
   strpos: "instr",
+  digestOf: (text) => text,
   jsonArrayOf: "json_group_array",
   lastFailure: `case when json_valid(j.history) then
     json_extract(j.history, '$.job.reason', '$.tasks[#-1].message') end`,

@@ -43,6 +43,8 @@ export interface SqlDialect extends Dialect {
   readonly asId: string;
   /** The name of the SQL function that returns the position of a substring, or 0. */
   readonly strpos: string;
+  /** An SQL expression that changes with a text: its hash, where sending the text is costly. */
+  digestOf(text: string): string;
   /** The name of the SQL function that aggregates values as a JSON array. */
   readonly jsonArrayOf: string;
   /**
