@@ -138,7 +138,9 @@ export const isTimeout = (name: string, entry: Partial<Entry>): boolean =>
 
 /** Whether the entry of a call shows work that was done, so that earlier errors were handled. */
 export const isSuccess = (name: string, entry: Partial<Entry>): boolean =>
-  !isTimeout(name, entry) && !name.endsWith(" (patch)");
+  !isTimeout(name, entry) && !isPatch(name);
+
+export const isPatch = (name: string): boolean => name.endsWith(" (patch)");
 
 /**
  * Marks the parts of a result that an entry of format 8 lists as lost.

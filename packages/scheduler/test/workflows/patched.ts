@@ -73,6 +73,42 @@ export function patchedContract(name: string, storeAt: StoreAt): void {
       expect([...answers]).toEqual(["0 false", "1 false", "2 true", "3 true"]);
     });
 
+    /** Pays in each turn, with the code before, during and after a patch that replaces the step. */
+    function payments() {
+      const paid: string[] = [];
+      const payWith = (choose: (...given: [...Parameters<Handler>, string]) => unknown) =>
+        loopOf(3, async (context, key) => {
+          const name = (await choose(context, key)) ? "new" : "old";
+          await context.step(name, () => paid.push(`${name} ${key}`), { key });
+        });
+      const { worker, ...rest } = jobOn(storeAt);
+      const before = worker(payWith(() => false));
+      const during = worker(payWith(({ patched }, key) => patched("p", { key })));
+      return { ...rest, paid, before, during, after: worker(payWith(() => true)) };
+    }
+
+    it("keeps an old worker from running the step that it has replaced", async () => {
+      const { paid, before, during, send, client } = payments();
+      for (const worker of [before, during, before]) {
+        await worker.run();
+        await send("next");
+      }
+      expect(paid).toEqual(["old 0", "new 1"]);
+      expect((await client.whyJob("job")).message).toContain("older code");
+      await during.run(5);
+      expect(paid).toEqual(["old 0", "new 1", "new 2"]);
+    });
+
+    it("can be removed while Jobs run that have taken only its branch", async () => {
+      const { paid, during, after, send, job } = payments();
+      for (const worker of [during, during, after]) {
+        await worker.run();
+        await send("next");
+      }
+      await after.run();
+      expect([paid, (await job()).status]).toEqual([["new 0", "new 1", "new 2"], "succeeded"]);
+    });
+
     it("tells parallel functions apart, of which only one has passed it", async () => {
       const answers: Record<string, boolean> = {};
       const handlerOf =

@@ -23,6 +23,7 @@ import {
   RANK,
   type Ready,
 } from "./operation.ts";
+import { suspendIfUnpatched } from "./patch.ts";
 import { type Node, newRegion, type Region, stepRegions } from "./promise-graph.ts";
 import { ignoreIfUnhandled } from "./rejections.ts";
 import { detourOf, hasLostRace, isOvertaken } from "./replay.ts";
@@ -145,6 +146,9 @@ async function resultOf(state: StepsState, item: PendingOperation): Promise<unkn
     !replayed || order === replayed.position.order || order === Infinity;
   const wasIssued = isStored || outcomes.unissued.byCall.has(operation.stored);
   removeUnissued(outcomes.unissued, operation.stored, isIssued);
+  const isNew = !replayed && !wasIssued && !item.origin.isNested && operation.kind !== "patch";
+  const patch = isNew ? outcomes.unissued.patches.get(item.origin.after) : undefined;
+  if (patch && (await suspendIfUnpatched(state, patch))) return hold(state, item);
   if (!replayed && failures.suspect() && !wasIssued) {
     await nextIteration();
     const detour = detourOf(state);

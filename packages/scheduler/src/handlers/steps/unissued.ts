@@ -1,7 +1,7 @@
 // The stored operations outside any step that the handler has not issued yet. A replay asks about
 // them at each call, so every frequent question is answered without a pass over all of them.
 
-import type { StoredOperation } from "../../model/journal-entries.ts";
+import { isPatch, type StoredOperation } from "../../model/journal-entries.ts";
 
 export interface Unissued {
   readonly byCall: Map<string, readonly StoredOperation[]>;
@@ -9,21 +9,25 @@ export interface Unissued {
   readonly orders: Set<number>;
   /** Those that have overtaken another operation. */
   readonly overtakers: Set<StoredOperation>;
+  /** The calls of `patched`, by their `after`. Some may have been issued since. */
+  readonly patches: Map<number, StoredOperation>;
 }
 
 export const newUnissued = (): Unissued => ({
   byCall: new Map(),
   orders: new Set(),
   overtakers: new Set(),
+  patches: new Map(),
 });
 
 export function addUnissued(unissued: Unissued, operations: Iterable<StoredOperation>): void {
-  const { byCall, orders, overtakers } = unissued;
+  const { byCall, orders, overtakers, patches } = unissued;
   for (const one of operations) {
     if (one.isNested) continue;
     byCall.set(one.call, [...(byCall.get(one.call) ?? []), one]);
     orders.add(one.order);
     if (one.overtook) overtakers.add(one);
+    if (isPatch(one.call)) patches.set(one.after, one);
   }
 }
 
