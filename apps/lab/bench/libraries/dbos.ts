@@ -22,20 +22,26 @@ interface Handle {
 
 export interface DbosClient {
   send(workflowId: string, message: unknown, topic: string): Promise<void>;
+  /** Launches DBOS in the client's process. The client itself listens for no notification. */
+  launch(): Promise<Dbos>;
 }
 
-export interface Dbos extends DbosClient {
+export interface Dbos extends Pick<DbosClient, "send"> {
   runStep<T>(run: () => Promise<T>, options: { name: string }): Promise<T>;
   sleep(ms: number): Promise<void>;
   recv(topic: string, timeoutSeconds: number): Promise<unknown>;
+  writeStream(key: string, value: unknown): Promise<void>;
+  closeStream(key: string): Promise<void>;
+  readStream(workflowId: string, key: string): AsyncIterable<unknown>;
   startWorkflow(workflow: Workflow): () => Promise<Handle>;
 }
 
-async function client({ location, peersFolder, cleanup }: Place): Promise<DbosClient> {
+async function client(place: Place): Promise<DbosClient> {
+  const { location, peersFolder, cleanup } = place;
   const { DBOSClient } = peerLoader(peersFolder)("@dbos-inc/dbos-sdk");
   const opened = await DBOSClient.create({ systemDatabaseUrl: location });
   cleanup.defer(() => opened.destroy());
-  return opened;
+  return Object.assign(opened, { launch: async () => (await start(place, async () => {})).dbos });
 }
 
 /** Launches DBOS with `main` as a workflow, which can call an empty child workflow. */

@@ -24,7 +24,7 @@ const DURATIONS = [0.8, 0.9, 1, 1.1, 1.2];
 export const latencies: Topic = {
   name: "latencies",
   heading: "## Latencies",
-  note: "The worker is idle before each turn, and a time is the median of the turns.\nIn a row named `remote` or `sql`, and in `send` and `cancel-running`, the call comes from another process.\nThe round trips are those of a whole turn, so for `waitFor` they include the Job.",
+  note: "The worker is idle before each turn, and a time is the median of the turns.\nIn a row named `remote` or `sql`, and in `send` and `cancel-running`, the call comes from another process, and in `emit` the reader is in one.\nThe round trips are those of a whole turn, so for `waitFor` they include the Job.",
   features: [
     {
       name: "plain-wait",
@@ -149,6 +149,38 @@ export const latencies: Topic = {
       }),
     ),
     {
+      name: "emit",
+      unit: "from `emit` to a waiting reader, for N values of one step",
+      size: 6,
+      yardstick: "plain-wait-remote",
+      async mesh(t) {
+        const asked = counter();
+        const w = ({ step, emit }: HandlerContext) => step("s", () => writeAsked(t, asked, emit));
+        await (await mesh.start(t, { w })).scheduler.enqueue({ work: "w", id: "a" });
+        await t.remote(async (s: mesh.Mesh & Reading) => {
+          s.entries = s.watch("a")[Symbol.asyncIterator]();
+        });
+        await timeReads(t, asked, (entry) => (entry as { value: unknown }).value);
+      },
+      async dbos(t) {
+        const asked = counter();
+        const { dbos: engine, workflow } = await dbos.start(t, ({ runStep, writeStream }) =>
+          runStep(() => writeAsked(t, asked, (value) => writeStream("s", value)), { name: "s" }),
+        );
+        type Reader = dbos.DbosClient & Reading & { engine: dbos.Dbos };
+        // A later launch would recover the running workflow.
+        await t.remote(async (reader: Reader) => {
+          reader.engine = await reader.launch();
+        });
+        const handle = await engine.startWorkflow(workflow)();
+        await t.remote(async (reader: Reader, id: string) => {
+          reader.entries = reader.engine.readStream(id, "s")[Symbol.asyncIterator]();
+        }, handle.workflowID);
+        await timeReads(t, asked, (value) => value);
+        await handle.getResult();
+      },
+    },
+    {
       name: "cancel-running",
       unit: "from `cancel` to the `signal` of one of N running Jobs",
       size: 4,
@@ -227,6 +259,38 @@ async function timeResult(
     assert.equal(value, "succeeded");
     return endedAt - (await ended.reached(index + 1));
   }, DURATIONS.length);
+}
+
+/** The other process's client, which keeps a stream open between calls. */
+interface Reading {
+  entries: AsyncIterator<unknown>;
+}
+
+/** Long enough for the reader to find that there is no value yet. */
+const READER_IDLE_MS = 20;
+
+/** Writes 0 at once, and each number up to the size when it is asked for. */
+function writeAsked(t: Trial, asked: Counter, write: (value: number) => unknown): Promise<void> {
+  return repeat(t.size + 1, async (value) => {
+    if (value > 0) await asked.reached(value);
+    await write(value);
+  });
+}
+
+/** Records the time from the request for each value until the reader has it. */
+async function timeReads(
+  t: Trial,
+  asked: Counter,
+  numberIn: (entry: unknown) => unknown,
+): Promise<void> {
+  const read = () => t.remote(async ({ entries }: Reading) => (await entries.next()).value);
+  await read();
+  await t.latency(async (index) => {
+    const [{ value, endedAt }] = await Promise.all([read(), sleep(READER_IDLE_MS).then(asked.add)]);
+    assert.equal(numberIn(value), index + 1);
+    return endedAt - (await asked.reached(index + 1));
+  });
+  await t.remote(async ({ entries }: Reading) => void (await entries.return?.()));
 }
 
 /** Starts the Job `inbox`, and counts the messages that it receives. A replay counts none. */

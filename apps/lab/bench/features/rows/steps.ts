@@ -13,7 +13,7 @@ const TEN_KB = "x".repeat(10_000);
 export const steps: Topic = {
   name: "steps",
   heading: "## Steps, children and dependencies",
-  note: "A time runs from the enqueue until the last success is stored.\nDBOS runs its workflows in the caller's process, without a queue, and keeps a waiting workflow in memory.",
+  note: "A time runs from the enqueue until the last success is stored, or in `stream` until the reader has the end.\nDBOS runs its workflows in the caller's process, without a queue, and keeps a waiting workflow in memory.",
   features: [
     {
       name: "child-loop",
@@ -41,6 +41,32 @@ export const steps: Topic = {
       size: 40,
       mesh: (t) => loop(t, ({ step }, key) => step("s", () => 1, { key })),
       dbos: (t) => dbos.loop(t, (engine) => engine.runStep(async () => 1, { name: "s" })),
+    },
+    {
+      name: "stream",
+      unit: "one of N values from a step to a reader in the same process",
+      size: 1_000,
+      async mesh(t) {
+        const w = ({ step, emit }: HandlerContext) => step("s", () => repeat(t.size, emit));
+        const { scheduler } = await mesh.start(t, { w });
+        const entries = await t.time(async () =>
+          Array.fromAsync(scheduler.watch((await scheduler.enqueue({ work: "w" })).id)),
+        );
+        const values = entries.flatMap((entry) => (entry.type === "value" ? [entry.value] : []));
+        assert.deepEqual(values, list(t.size, Number));
+      },
+      async dbos(t) {
+        const { dbos: engine, workflow } = await dbos.start(t, async (own) => {
+          await own.runStep(() => repeat(t.size, (i) => own.writeStream("s", i)), { name: "s" });
+          // Otherwise the reader finds the end only at its next poll.
+          await own.closeStream("s");
+        });
+        const values = await t.time(async () => {
+          const { workflowID } = await engine.startWorkflow(workflow)();
+          return Array.fromAsync(engine.readStream(workflowID, "s"));
+        });
+        assert.deepEqual(values, list(t.size, Number));
+      },
     },
     {
       name: "step-backlog",
