@@ -66,3 +66,26 @@ it.each([
   const { result } = await scheduler.waitFor((await scheduler.enqueue({ work: "agent" })).id);
   expect([result, invocations]).toEqual([true, expected]);
 });
+
+it("the injected scheduler watches what a provider emits, until the application closes", async () => {
+  @Injectable()
+  class Chat {
+    @Work("chat")
+    run({ step, emit }: HandlerContext) {
+      return step("model", () => emit("token"));
+    }
+  }
+  const mesh = MeshModule.forRoot({ store: memoryStore(Date.now), onEvent() {} });
+  const root = { module: class {}, imports: [mesh], providers: [Chat] };
+  const app = await NestFactory.createApplicationContext(root, { logger: false });
+  const scheduler = app.get<Scheduler>(SCHEDULER);
+  const later = await scheduler.enqueue({ work: "chat", delaySeconds: 3_600 });
+  const open = Array.fromAsync(scheduler.watch(later.id)).catch(({ code }) => code);
+  const { id } = await scheduler.enqueue({ work: "chat" });
+  expect(await Array.fromAsync(scheduler.watch(id))).toMatchObject([
+    { value: "token", step: "model" },
+    { status: "succeeded" },
+  ]);
+  await app.close();
+  expect(await open).toBe("notOpen");
+});

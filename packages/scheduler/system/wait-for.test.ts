@@ -1,4 +1,4 @@
-// `waitFor` is told of the end of its Job. Most tests stop its clock, so that no poll is due.
+// `waitFor` and `watch` are told of their Jobs. Most tests stop the clock, so that no poll is due.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type pg from "pg";
@@ -50,6 +50,17 @@ async function setUp(handler: Handler = () => 1) {
   const { id } = await worker.scheduler.enqueue({ work: "job", backoffLimit: 0 });
   const row = async () => (await admin.query(`select * from ${schema}.jobs`)).rows[0];
   return { schema, admin, newProcess, worker, id, row, warnings };
+}
+
+type Process = ReturnType<Awaited<ReturnType<typeof setUp>>["newProcess"]>;
+
+/** Waits until a process listens, and has sent nothing for longer than any frequent poll takes. */
+async function untilIdle({ sent, pool }: Process): Promise<void> {
+  do {
+    sent.length = 0;
+    await sleep(600);
+  } while (sent.length > 0);
+  expect(pool.totalCount - pool.idleCount).toBe(1);
 }
 
 const READ = /"isFlagged"|select asked\.value/;
@@ -173,20 +184,112 @@ it.each(Object.entries(WITHOUT_NOTIFICATIONS))("with %s, a caller polls", async 
   const setup = await setUp();
   const { scheduler, count, counts } = setup.newProcess(await configure(setup));
   const waiting = scheduler.waitFor(setup.id);
+  const entries = Array.fromAsync(scheduler.watch(setup.id));
   await until(() => count(READ) >= 6);
   await setup.worker.scheduler.runDue();
-  expect(await waiting).toMatchObject({ result: 1 });
+  expect([await waiting, await entries]).toMatchObject([{ result: 1 }, [{ type: "end" }]]);
   expect(setup.warnings).toEqual([]);
   expect(counts.connections).toBeLessThan(4);
 });
 
-it("a poll finds an end whose notification was lost", async () => {
-  const { newProcess, worker, id, schema, admin } = await setUp();
-  const caller = newProcess();
+it("a rare poll finds what lost notifications have hidden, and so does a timeout", async () => {
+  const { newProcess, worker, id, schema, admin } = await setUp(({ emit }) => emit("a"));
+  const [caller, hurried] = [newProcess(), newProcess()];
   const waiting = caller.scheduler.waitFor(id);
-  await until(() => caller.count(/^listen \w+_news/) === 1);
+  const entries = Array.fromAsync(caller.scheduler.watch(id), ({ type }) => type);
+  const soon = hurried.scheduler.waitFor(id, { timeoutSeconds: 3 });
+  await untilIdle(caller);
   await admin.query(`update ${schema}.jobs set notifies_end = false`);
   await worker.scheduler.runDue();
-  expect(await waiting).toMatchObject({ result: 1 });
+  expect(await soon).toMatchObject({ status: "succeeded" });
+  expect(caller.sent).toEqual([]);
+  expect([(await waiting).status, await entries]).toEqual(["succeeded", ["value", "end"]]);
   expect(worker.count(NOTIFICATION)).toBe(0);
 });
+
+it("a caller catches up at once when it has lost its connection", async () => {
+  const { newProcess, worker, id, schema, admin } = await setUp(({ emit }) => emit("a"));
+  const caller = newProcess({ application_name: schema });
+  const entries = Array.fromAsync(caller.scheduler.watch(id), ({ type }) => type);
+  await untilIdle(caller);
+  const text = "select pg_terminate_backend(pid) from pg_stat_activity where application_name = $1";
+  caller.pool.on("error", () => undefined);
+  await admin.query(text, [schema]);
+  await worker.scheduler.runDue();
+  expect(await Promise.race([entries, sleep(5_000)])).toEqual(["value", "end"]);
+});
+
+it("one Job that cannot be flagged is polled alone", async () => {
+  const { newProcess, worker, id, schema, admin } = await setUp();
+  const other = await worker.scheduler.enqueue({ work: "job" });
+  const locker = await admin.connect();
+  onTestFinished(() => locker.release(true));
+  await locker.query(`begin; select from ${schema}.jobs where id = '${id}' for update`);
+  const caller = newProcess();
+  for (const one of [id, other.id]) caller.scheduler.waitFor(one).catch(() => undefined);
+  await until(() => caller.count(/^listen \w+_news/) === 1);
+  await sleep(500);
+  caller.sent.length = 0;
+  await until(() => caller.count(READ) >= 3);
+  expect(caller.count(new RegExp(other.id))).toBe(0);
+  await locker.query("rollback");
+  await untilIdle(caller);
+});
+
+it("values and progress notify only if watched, and never with a statement of their own", async () => {
+  const { newProcess, worker, id, schema, admin } = await setUp(async (context) => {
+    await context.step("a", () => context.emit("a"));
+    context.progress(1);
+  });
+  const listener = await admin.connect();
+  onTestFinished(() => listener.release(true));
+  const topics: string[] = [];
+  listener.on("notification", ({ payload = "" }) => topics.push(payload.split(" ")[0] as string));
+  await listener.query(`listen ${schema}_news`);
+  const run = async (): Promise<number[]> => {
+    worker.sent.length = 0;
+    await worker.scheduler.runDue();
+    await listener.query("select");
+    const emitted = topics.splice(0).filter((topic) => topic === "emitted");
+    return [emitted.length, worker.count(/^insert into \w+.job_data/), worker.count(/"emitted /)];
+  };
+  expect(await run()).toEqual([0, 3, 0]);
+  await worker.scheduler.delete(id);
+  await worker.scheduler.enqueue({ work: "job", id: "watched" });
+  const caller = newProcess();
+  const entries = Array.fromAsync(caller.scheduler.watch("watched"));
+  await untilIdle(caller);
+  expect(await run()).toEqual([2, 3, 0]);
+  expect(await entries).toHaveLength(3);
+});
+
+it.each(["emit", "progress"] as const)(
+  "a reader gets the %s of a write that began before its flag",
+  async (call) => {
+    const done = Promise.withResolvers<void>();
+    const { newProcess, worker, id, schema, admin, row } = await setUp(async (context) => {
+      await context[call]("a");
+      await done.promise;
+    });
+    onTestFinished(() => done.resolve());
+    // The write takes its snapshot, and then waits for this lock before it reads the Job.
+    const locker = await admin.connect();
+    onTestFinished(() => locker.release(true));
+    await locker.query(`select pg_advisory_lock(hashtext('${schema}'));
+      create function ${schema}.hold() returns trigger language plpgsql as $$
+        begin perform pg_advisory_xact_lock(hashtext('${schema}')); return null; end $$;
+      create trigger hold before insert on ${schema}.job_data execute function ${schema}.hold()`);
+    await worker.scheduler.start();
+    await until(() => worker.count(/^insert into \w+.job_data/) > 0);
+    const caller = newProcess();
+    // A listening connection would otherwise check the Job again when it is ready.
+    await caller.scheduler.start();
+    await until(() => caller.count(/^listen \w+_news/) === 1);
+    const next = caller.scheduler.watch(id).next();
+    await until(() => caller.count(/is_claimed/) >= 2);
+    expect(await row()).toMatchObject({ notifies_end: true });
+    if (call === "emit") await sleep(300);
+    await locker.query("select pg_advisory_unlock_all()");
+    expect(await Promise.race([next, sleep(5_000)])).toMatchObject({ value: { value: "a" } });
+  },
+);

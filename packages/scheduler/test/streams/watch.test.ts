@@ -1,17 +1,71 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { describe, expect, it, onTestFinished } from "vitest";
-import { defineWork, type HandlerContext } from "../../src/index.ts";
+import { DatabaseSync } from "node:sqlite";
+import { setTimeout as sleep } from "node:timers/promises";
+import { describe, expect, expectTypeOf, it, onTestFinished } from "vitest";
+import { z } from "zod";
+import {
+  type ContextOf,
+  createScheduler,
+  defineWork,
+  type HandlerContext,
+  type StreamEntry,
+} from "../../src/index.ts";
 import { createTestScheduler } from "../../src/testing.ts";
 import { sqliteStore } from "../support/internal-stores.ts";
 import { gate } from "../support/started.ts";
 import { textOf, watchContract } from "./watch.ts";
 
-watchContract("two stores of a SQLite file", async () => {
+function newFile(): string {
   const folder = mkdtempSync(join(tmpdir(), "mesh-scheduler-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
-  return () => sqliteStore(join(folder, "jobs.db"));
+  return join(folder, "jobs.db");
+}
+
+watchContract("two stores of a SQLite file", async () => {
+  const file = newFile();
+  return () => sqliteStore(file);
+});
+
+it.each([false, true])(
+  "with exclusive %s, waitFor and watch are told of a caller's slow transaction",
+  async (exclusive) => {
+    const file = newFile();
+    const scheduler = createScheduler({ store: sqliteStore(file, { exclusive }), onEvent() {} });
+    onTestFinished(() => scheduler.stop());
+    const { id } = await scheduler.enqueue({ work: "a" });
+    const told = Promise.all([scheduler.watch(id).next(), scheduler.waitFor(id)]);
+    using transaction = new DatabaseSync(file, { timeout: 5_000 });
+    transaction.exec("begin immediate");
+    await scheduler.cancel(id, { transaction });
+    await sleep(700);
+    transaction.exec("commit");
+    const status = "cancelled";
+    expect(await told).toMatchObject([{ value: { status } }, { status }]);
+  },
+);
+
+it("the schemas of a contract type emit and the entries of watch", () => {
+  const chat = defineWork({ stream: z.object({ text: z.string() }), progress: z.number() });
+  defineWork({
+    ...chat,
+    async handler({ emit }) {
+      await emit({ text: "a" });
+      // @ts-expect-error the text is a string
+      await emit({ text: 1 });
+    },
+  });
+  expectTypeOf<ContextOf<typeof chat>["emit"]>().parameter(0).toEqualTypeOf<{ text: string }>();
+  const test = createTestScheduler({ now: "2027-01-01T00:00Z", work: { chat } });
+  type Typed = AsyncIterableIterator<StreamEntry<{ text: string }, number>>;
+  expectTypeOf(test.watch("id", { work: chat })).toEqualTypeOf<Typed>();
+  expectTypeOf(test.watch("id", { work: "chat", after: null })).toEqualTypeOf<Typed>();
+  expectTypeOf(test.watch("id")).toEqualTypeOf<AsyncIterableIterator<StreamEntry>>();
+  // @ts-expect-error no such handler
+  test.watch("id", { work: "chta" });
+  // @ts-expect-error a cursor is a string
+  test.watch("id", { after: 1 });
 });
 
 describe("watch on the test scheduler", () => {

@@ -256,6 +256,21 @@ export function watchContract(name: string, newDatabase: NewDatabase, { polls = 
       expect(faults).toEqual([]);
     });
 
+    it("and waitFor are told when the removal of a schedule cancels its run", async () => {
+      const { reader, worker, idleReader } = await setUp(() => 1);
+      await worker.apply({
+        name: "nightly",
+        schedule: "0 0 29 2 *",
+        jobTemplate: { work: "none" },
+      });
+      const id = await worker.trigger("nightly");
+      const told = Promise.all([reader.watch(id).next(), reader.waitFor(id)]);
+      await idleReader();
+      await worker.remove("nightly");
+      const status = "cancelled";
+      expect(await told).toMatchObject([{ value: { status } }, { status }]);
+    });
+
     type Worker = Awaited<ReturnType<typeof setUp>>["worker"];
     const dependent = { work: "a", id: "job", after: ["first"] };
     it.each<[string, string, (worker: Worker) => Promise<unknown>, object?]>([
