@@ -1,0 +1,4 @@
+import { streamKillsProperty } from "../test/streams/kills.ts";
+import { useContractStores } from "./contract-stores.ts";
+
+streamKillsProperty("PostgreSQL", useContractStores(), 8);
