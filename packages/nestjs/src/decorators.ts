@@ -1,4 +1,10 @@
-import type { CronJobInput, FailedJobContext, JobTemplate, WorkDefinition } from "@mesh/scheduler";
+import type {
+  BatchOptions,
+  CronJobInput,
+  FailedJobContext,
+  JobTemplate,
+  WorkDefinition,
+} from "@mesh/scheduler";
 import { Inject } from "@nestjs/common";
 
 /** The injection token of the `Scheduler`. */
@@ -10,6 +16,8 @@ const DECLARATIONS = Symbol.for("@mesh/nestjs/declarations");
 /** Everything that `defineWork` takes, except the handler. A contract is such a value. */
 export type WorkOptions = Omit<WorkDefinition, "handler" | "onFailed"> & {
   onFailed?(job: FailedJobContext): unknown;
+  /** Makes the method the handler of a batch, which gets a list of `BatchContext`. */
+  readonly batch?: Omit<BatchOptions, "handler"> | undefined;
 };
 
 /** A schedule whose handler is the decorated method. */
@@ -37,7 +45,8 @@ export function InjectScheduler(): PropertyDecorator & ParameterDecorator {
 
 /** Makes a method the handler of the Jobs with this `work` name. It gets a `HandlerContext`. */
 export function Work(name: string, options: WorkOptions = {}): Decorator {
-  if (typeof name !== "string" || typeof options !== "object" || "handler" in Object(options)) {
+  const hasHandler = "handler" in Object(options) || "handler" in Object(options?.batch);
+  if (typeof name !== "string" || typeof options !== "object" || hasHandler) {
     throw new TypeError('@Work takes a name, and options without a handler: write @Work("mail")');
   }
   return declaring("@Work", ({ work, schedules }) => {

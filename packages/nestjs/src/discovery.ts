@@ -1,4 +1,5 @@
 import {
+  type BatchContext,
   type CronJobInput,
   type FailedJob,
   type JobContext,
@@ -12,7 +13,7 @@ import type { WorkOption } from "./options.ts";
 export type Provider = ReturnType<DiscoveryService["getProviders"]>[number];
 
 /** What a decorated method is called with. */
-type Argument = JobContext | FailedJob | UndoContext;
+type Argument = JobContext | readonly BatchContext[] | FailedJob | UndoContext;
 
 export interface Discovered {
   readonly work: WorkOption;
@@ -36,14 +37,18 @@ export function discover(providers: readonly Provider[], given: WorkOption = {})
       for (const name of new Set(names)) {
         const contract = declared.work?.options["~contract"];
         const known = Object(work.get(name));
-        const isOwnContract = contract && known["~contract"] === contract && !known.handler;
+        const isOwnContract =
+          contract && known["~contract"] === contract && !known.handler && !known.batch;
         if (work.has(name) && !isOwnContract) {
           const both = `${locations.get(name) ?? "the work option"} and ${location}`;
           const fix = "rename one, or provide the class in one module only";
           throw new TypeError(`the handler "${name}" is declared by ${both}: ${fix}`);
         }
         locations.set(name, location);
-        work.set(name, { ...declared.work?.options, handler: handlerOf(provider, method) });
+        const { batch, ...options } = declared.work?.options ?? {};
+        const handler = handlerOf(provider, method);
+        const own = batch === undefined ? { handler } : { batch: { ...batch, handler } };
+        work.set(name, { ...options, ...own } as WorkOption[string]);
       }
       for (const schedule of declared.schedules) {
         const jobTemplate = { ...schedule.jobTemplate, work: declared.work?.name ?? schedule.name };
@@ -58,7 +63,7 @@ export function discover(providers: readonly Provider[], given: WorkOption = {})
 function addHooks(work: Map<string, WorkOption[string]>, provider: Provider): void {
   const definitionOf = (name: string, where: string) => {
     const known = work.get(name);
-    if (typeof known === "object" && "handler" in known) return known;
+    if (typeof known === "object" && ("handler" in known || "batch" in known)) return known;
     throw new TypeError(`${where} has no handler: declare it with @Work or defineWork`);
   };
   for (const [method, { onFailedOf = [], undoOf = [] }] of declarationsOf(prototypeOf(provider))) {
@@ -72,6 +77,7 @@ function addHooks(work: Map<string, WorkOption[string]>, provider: Provider): vo
     for (const { work: name, step } of undoOf) {
       const where = `@Undo("${name}", "${step}") of ${location}`;
       const known = definitionOf(name, where);
+      if (known.batch) throw new TypeError(`${where} names a batch, which has no steps: remove it`);
       if (Object.hasOwn(known.undo ?? {}, step))
         throw new TypeError(`${where} is the step's second undo function: keep one`);
       work.set(name, { ...known, undo: { ...known.undo, [step]: handlerOf(provider, method) } });
@@ -129,7 +135,7 @@ function methodOf(
   throw new TypeError(`${name} is not a function: decorate a method, not a getter`);
 }
 
-/** Each run of the handler is a request of its own, in which `REQUEST` is the context. */
+/** Each run of the handler is a request of its own, in which `REQUEST` is its argument. */
 function resolveFor(provider: Provider, context: Argument): Promise<unknown> {
   replayAfterWait(context);
   const moduleRef = provider.host?.getProviderByKey(ModuleRef).instance as ModuleRef;

@@ -46,7 +46,7 @@ export type { ChildCounts } from "./inspect/wait-views.ts";
 export type { JobWait } from "./inspect/why-job.ts";
 export type { BulkFilter, RetryCounts } from "./manage/bulk.ts";
 export type { Forcing } from "./manage/retry.ts";
-export { type ContextOf, defineWork } from "./model/contract.ts";
+export { type BatchContextOf, type ContextOf, defineWork } from "./model/contract.ts";
 export type { EnqueuedJob, JobId, JobView, TypedJobView, When } from "./model/enqueued-job.ts";
 export type { SchedulerEvent } from "./model/events.ts";
 export type {
@@ -70,6 +70,10 @@ export type {
   WorkDefinition,
 } from "./model/handler.ts";
 export type {
+  BatchContext,
+  BatchDefinition,
+  BatchOptions,
+  BatchResults,
   ChildOutcome,
   ChildrenOptions,
   EnqueueOptions,

@@ -1,3 +1,4 @@
+import { batchesContract } from "../test/batches/batches.ts";
 import { interruptedJobsContract } from "../test/contracts/interrupted-jobs.ts";
 import { journalWritesContract } from "../test/contracts/journal-writes.ts";
 import { manualRetriesContract } from "../test/contracts/manual-retries.ts";
@@ -20,3 +21,4 @@ journalWritesContract("PostgreSQL", storeAt);
 keptHandlersContract("PostgreSQL", storeAt);
 patchedContract("PostgreSQL", storeAt);
 emitContract("PostgreSQL", storeAt);
+batchesContract("PostgreSQL", storeAt);

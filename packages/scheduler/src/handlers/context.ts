@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { isPlainMap, mapOf } from "@mesh/input";
 import { currentTask, isLastAttempt } from "@mesh/jobs";
-import { isStoreError } from "../errors/errors.ts";
+import { isStoreError, PermanentError } from "../errors/errors.ts";
 import type {
   CompleteOptions,
   JobContext,
@@ -64,10 +64,10 @@ type Functions = Pick<
 function functionsOf(first: Execution): Functions {
   return {
     step: (name: string, run: (context: StepContext) => unknown, options?: StepOptions) =>
-      stepsOf(latestOf(first)).step(name, run, options),
-    children: (name, jobs, options) => stepsOf(latestOf(first)).children(name, jobs, options),
-    receive: (name, options) => stepsOf(latestOf(first)).receive(name, options),
-    patched: (name, options) => stepsOf(latestOf(first)).patched(name, options),
+      journalOf(first, "step").step(name, run, options),
+    children: (name, jobs, options) => journalOf(first, "children").children(name, jobs, options),
+    receive: (name, options) => journalOf(first, "receive").receive(name, options),
+    patched: (name, options) => journalOf(first, "patched").patched(name, options),
     emit: (value) => stepsOf(latestOf(first)).emit(value),
     enqueue: (job, options) => enqueueFrom(latestOf(first), "enqueue", job, options),
     enqueueMany: (jobs, options) => enqueueFrom(latestOf(first), "enqueueMany", jobs, options),
@@ -86,6 +86,15 @@ function stepsOf(execution: Execution): Steps {
   execution.reporter ??= createReporter(execution, attemptNumber(execution.record));
   execution.steps ??= createSteps(execution, dropHandler);
   return execution.steps;
+}
+
+/** The steps for a call that stores its outcome. Throws in a batch, which is never replayed. */
+function journalOf(first: Execution, call: string): Steps {
+  if (first.batch === undefined) return stepsOf(latestOf(first));
+  throw new PermanentError(
+    `${call} was called in a batch of ${first.record.work}, but a batch has no steps or waits: ` +
+      "enqueue a Job of another handler for that work",
+  );
 }
 
 function reporterOf(execution: Execution): Reporter {

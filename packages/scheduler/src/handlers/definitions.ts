@@ -9,7 +9,7 @@ import type {
   WorkContract,
   WorkDefinition,
 } from "../model/handler.ts";
-import type { WorkByName } from "../model/handler-context.ts";
+import type { BatchOptions, WorkByName } from "../model/handler-context.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { storablePolicy } from "../model/spec.ts";
 import type { Definitions } from "../runtime/context.ts";
@@ -66,8 +66,10 @@ export function definitionsOf(
   const { now, flow } = store;
   let own = ownOf({ ...work }, queues);
   const handlers = new Map<string, Handler>();
+  const batches = new Map<string, BatchOptions>();
   const compose = (added: WorkByName): void => {
     for (const [name, given] of withFailureHooks(added)) {
+      if (typeof given === "object" && given.batch) batches.set(name, given.batch);
       handlers.set(name, composeHandler(given, middleware));
     }
   };
@@ -130,6 +132,7 @@ export function definitionsOf(
       const given = own.described.get(name);
       return isContract(given) ? undefined : given;
     },
+    batchOf: (name) => batches.get(name),
     contractOf: (name) => own.described.get(name),
     listsMessages: () => [...own.described.values()].some((one) => "messages" in one),
     nameOf: (given) => nameIn(own.work, given, "work"),
@@ -248,12 +251,13 @@ export function definitionsOf(
  * `{ ...definition, queue }`, is found by its handler function, or else by its contract.
  */
 function nameIn(work: WorkByName, given: unknown, field: string): unknown {
-  const { handler, "~contract": contract } = Object(given);
-  if (typeof handler !== "function" && contract === undefined) return given;
-  const sharing = (key: string, value: unknown): string[] =>
-    Object.keys(work).filter((name) => value !== undefined && Object(work[name])[key] === value);
-  const byHandler = sharing("handler", handler);
-  const copies = byHandler.length > 0 ? byHandler : sharing("~contract", contract);
+  const handlerOf = (one: unknown): unknown => (Object(one).batch ?? Object(one)).handler;
+  const contractOf = (one: unknown): unknown => Object(one)["~contract"];
+  if (typeof handlerOf(given) !== "function" && contractOf(given) === undefined) return given;
+  const sharing = (read: (one: unknown) => unknown): string[] =>
+    Object.keys(work).filter((name) => read(given) && read(work[name]) === read(given));
+  const byHandler = sharing(handlerOf);
+  const copies = byHandler.length > 0 ? byHandler : sharing(contractOf);
   const same = copies.filter((name) => work[name] === given);
   const names = same.length > 0 ? same : copies;
   if (names.length === 1) return names[0];

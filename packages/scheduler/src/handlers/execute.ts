@@ -2,12 +2,13 @@ import { PermanentError } from "../errors/errors.ts";
 import { sqlCallProblem } from "../jobs/enqueue.ts";
 import type { AttemptEnding } from "../jobs/transitions.ts";
 import { helpFor, isObservable } from "../model/encoding/lost-values.ts";
-import type { Handler, JobContext, Middleware, WorkDefinition } from "../model/handler.ts";
-import type { AnyHandler } from "../model/handler-context.ts";
+import type { Handler, JobContext, Middleware } from "../model/handler.ts";
+import type { AnyHandler, HandlerContext } from "../model/handler-context.ts";
 import { asMeshHandler } from "../model/handler-frame.ts";
 import { readJob } from "../model/job-state.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { parseValue } from "../validation/schema.ts";
+import { joinBatch } from "./batch.ts";
 import { attemptNumber, contextOf, enterHandler, executionOf, latestOf } from "./context.ts";
 import { endHandler, failureOf } from "./ending.ts";
 import { encodeResult, parseResult } from "./execution/contracts.ts";
@@ -99,11 +100,11 @@ const ownFunctions = /* @__PURE__ */ new WeakMap<Handler, object>();
 export function composeHandler(given: AnyHandler, shared: readonly Middleware[]): Handler<unknown> {
   const isPlain = typeof given === "function";
   if (isPlain && shared.length === 0) return given as Handler<unknown>;
-  const definition: WorkDefinition = isPlain ? { handler: given } : given;
-  const { input: schema, middleware = [] } = definition;
+  const definition: Exclude<AnyHandler, Handler> = isPlain ? { handler: given } : given;
+  const { input: schema, middleware = [], handler = joinBatch } = definition;
   const chain = [...shared, ...middleware];
   const enter = (context: JobContext): unknown =>
-    enterHandler(context, () => definition.handler(context));
+    enterHandler(context, () => handler.call(definition, context as HandlerContext));
   const parseAndEnter = async (context: JobContext): Promise<unknown> => {
     if (schema !== undefined) {
       const subject = { work: context.work, field: "input", value: context.input };
@@ -141,6 +142,6 @@ export function composeHandler(given: AnyHandler, shared: readonly Middleware[])
   const isDirect = schema === undefined && chain.length === 0;
   const composed: Handler<unknown> = (context) =>
     isDirect ? enter(context as JobContext) : runFrom(0, context as JobContext);
-  ownFunctions.set(composed, definition.handler);
+  ownFunctions.set(composed, definition.batch?.handler ?? handler);
   return composed;
 }

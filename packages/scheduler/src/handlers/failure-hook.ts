@@ -30,7 +30,7 @@ export function withFailureHooks(work: WorkByName): readonly (readonly [string, 
   });
 }
 
-function hookHandler(work: string, definition: WorkDefinition): AnyHandler {
+function hookHandler(work: string, definition: Omit<WorkDefinition, "handler">): AnyHandler {
   return async (context: HandlerContext): Promise<unknown> => {
     const { input, namespace, signal, idempotencyKey } = context;
     const execution = executionOf(context);

@@ -32,7 +32,7 @@ import { decodeStepResult } from "./steps/steps.ts";
 /** One execution of a follow-up, and the finished Job as it was last read. */
 interface Undoing {
   readonly context: HandlerContext;
-  readonly definition: WorkDefinition;
+  readonly definition: Omit<WorkDefinition, "handler">;
   /** Which undoing of the Job this is, from 1. */
   readonly number: number;
   job: JobRecord;
@@ -41,7 +41,7 @@ interface Undoing {
 /** Undoes the Job with this id, unless an earlier execution has completed that. */
 export async function undoJob(
   context: HandlerContext,
-  definition: WorkDefinition,
+  definition: Omit<WorkDefinition, "handler">,
   id: string,
 ): Promise<void> {
   const job = await loadIfOwn(context, id);

@@ -2,13 +2,20 @@
 // type the handler's context, `send`, `job` and `watch`.
 
 import type { InputSchema, Snoozed, WorkContract, WorkDefinition } from "./handler.ts";
-import type { FailedJobContext, HandlerContext, ReceiveOptions } from "./handler-context.ts";
+import type {
+  BatchDefinition,
+  BatchOptions,
+  FailedJobContext,
+  HandlerContext,
+  ReceiveOptions,
+  StoredCall,
+} from "./handler-context.ts";
 import type { Stored } from "./values.ts";
 
 /**
  * Defines a kind of Job, with its types inferred from its schemas and its handler.
  *
- * Without `handler` it returns a contract. A scheduler that has only the contract validates and
+ * Without `handler` or `batch` it returns a contract. A scheduler that has only that validates and
  * enqueues its Jobs, and never runs them. A worker adds the handler to a copy.
  *
  * @example
@@ -19,7 +26,7 @@ export function defineWork<
   Input = unknown,
   Result = unknown,
   Given = Input,
-  Keys extends keyof WorkDefinition = "handler",
+  Keys extends keyof WorkDefinition | "batch" = "handler",
   ResultSchema extends WorkDefinition["result"] = WorkDefinition["result"],
   Progress extends WorkDefinition["progress"] = WorkDefinition["progress"],
   Messages extends WorkDefinition["messages"] = WorkDefinition["messages"],
@@ -38,19 +45,31 @@ export function defineWork<
     readonly messages?: Messages;
     /** Runs at least once after a Job has failed for good: see `WorkDefinition`. */
     onFailed?(job: FailedJobContext<Given>): unknown;
-  } & NoInfer<"handler" extends Keys ? { readonly handler: object } : unknown> &
+  } & NoInfer<
+      "handler" extends Keys ? { readonly handler: object; readonly batch?: undefined } : unknown
+    > &
+    Batching<
+      ResultSchema,
+      TypedContext<Input, ResultSchema, Progress, Messages, Stream>,
+      Input,
+      Result
+    > &
     Handling<ResultSchema, TypedContext<Input, ResultSchema, Progress, Messages, Stream>, Result>,
 ): ("handler" extends Keys
   ? WorkDefinition<NoInfer<Input>, NoInfer<Result>, NoInfer<Given>>
-  : WorkContract<NoInfer<Input>, NoInfer<Given>>) &
+  : "batch" extends Keys
+    ? BatchDefinition<NoInfer<Input>, NoInfer<Result>, NoInfer<Given>>
+    : WorkContract<NoInfer<Input>, NoInfer<Given>>) &
   NoInfer<Schemas<ResultSchema, Progress, Messages, Stream>> {
-  const isDefinition = typeof definition !== "object" || "handler" in Object(definition);
+  const isDefinition = typeof definition !== "object" || hasHandler(Object(definition));
   return (isDefinition ? definition : { ...definition, "~contract": {} }) as never;
 }
 
 /** Whether `defineWork` made this, and it has got no handler since. */
 export const isContract = (work: unknown): work is WorkContract =>
-  typeof work === "object" && work !== null && "~contract" in work && !("handler" in work);
+  typeof work === "object" && work !== null && "~contract" in work && !hasHandler(work);
+
+const hasHandler = (work: object): boolean => "handler" in work || Object(work).batch !== undefined;
 
 type SchemaField = "result" | "progress" | "messages" | "stream";
 
@@ -85,6 +104,17 @@ type Handling<Schema, Context, Result> =
 interface WithHandler<Context, Result> {
   /** Its return value is stored as the Job's result. */
   readonly handler?: (context: Context) => Result;
+}
+
+/** The second part of the context lets the compiler infer `Input` from an annotated handler. */
+type Batching<Schema, Context, Input, Result> =
+  unknown extends GivenTo<Schema>
+    ? WithBatch<Omit<Context, StoredCall> & { readonly input: Input }, Result>
+    : WithBatch<Omit<Context, StoredCall> & { readonly input: Input }, GivenTo<Schema>>;
+
+interface WithBatch<Context, Result> {
+  /** Instead of `handler`: a handler that gets many Jobs in one call. */
+  readonly batch?: BatchOptions<Context, Result> | undefined;
 }
 
 type Returned<Value> = Value | Snoozed | PromiseLike<Value | Snoozed>;
@@ -127,6 +157,9 @@ export type ContextOf<Work> = TypedContext<
   Field<Work, "messages">,
   Field<Work, "stream">
 >;
+
+/** The same for each Job that the handler of a batch gets. */
+export type BatchContextOf<Work> = Omit<ContextOf<Work>, StoredCall>;
 
 /** What is stored of the values of `progress`. */
 export type ProgressOf<Work> = Stored<OutputOf<Field<Work, "progress">>>;

@@ -101,14 +101,18 @@ export type InputOf<H> = H extends (context: infer C) => unknown
       : never
     : H extends { readonly handler: infer F }
       ? InputOf<F>
-      : never;
+      : H extends { readonly batch: { readonly handler: (jobs: readonly (infer C)[]) => unknown } }
+        ? InputOf<(context: C) => void>
+        : never;
 
 /** What is stored of a handler's return value. */
 export type ResultOf<H> = H extends { readonly result: InputSchema<unknown, infer Output> }
   ? Stored<Output>
   : H extends ((context: never) => infer R) | { readonly handler: (context: never) => infer R }
     ? Stored<Exclude<Awaited<R>, Snoozed>>
-    : unknown;
+    : H extends { readonly batch: { readonly handler: (jobs: never) => infer R } }
+      ? Stored<Exclude<Awaited<Extract<Awaited<R>, readonly unknown[]>[number]>, Snoozed | Error>>
+      : unknown;
 
 /** The result of `enqueue`, whose id tells `waitFor` the type of the Job's result. */
 export interface TypedJobView<Result> extends JobView {
@@ -125,7 +129,10 @@ export type AnyDefinition = WorkDefinition<any, unknown, unknown>;
 export type AnyContract = WorkContract<any, unknown>;
 
 /** What can stand for the name of a handler. */
-export type Defined = AnyDefinition | AnyContract;
+export type Defined = AnyDefinition | AnyContract | HasBatch;
+
+/** Types a `BatchDefinition` as far as calls need it. */
+type HasBatch = Omit<AnyDefinition, "handler"> & { readonly batch: { readonly handler: object } };
 
 /** A definition or contract of this scheduler, or the name of any handler. */
 export type Work = Defined | string;

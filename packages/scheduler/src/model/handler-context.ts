@@ -10,7 +10,14 @@ import type {
   WithWork,
   Work,
 } from "./enqueued-job.ts";
-import type { FailedJob, JobContext, Snoozed, StepContext, StepOptions } from "./handler.ts";
+import type {
+  FailedJob,
+  JobContext,
+  Snoozed,
+  StepContext,
+  StepOptions,
+  WorkDefinition,
+} from "./handler.ts";
 import type { Stored } from "./values.ts";
 
 // Programs build a `JobContext` to test their handlers, so it can gain no required field. Handlers
@@ -61,6 +68,34 @@ export interface HandlerContext<Input = unknown> extends JobContext<Input> {
   emit(this: void, value: unknown): Promise<void>;
   /** False if the Job had passed this point before a deploy added this call, and true otherwise. */
   readonly patched: (name: string, options?: PatchOptions) => Promise<boolean>;
+}
+
+/** The calls that store their outcome, which a batch does not have. */
+export type StoredCall = "step" | "children" | "receive" | "patched";
+
+/** The context of one Job of a batch. */
+export interface BatchContext<Input = unknown> extends Omit<HandlerContext<Input>, StoredCall> {}
+
+/** Nothing, or an outcome for each Job in their order. A `snooze` by itself applies to all. */
+// biome-ignore lint/suspicious/noConfusingVoidType: a handler need not return anything
+export type BatchResults<Result = unknown> = void | Snoozed | readonly (Result | Error | Snoozed)[];
+
+/** The option `batch` of a definition. */
+export interface BatchOptions<Context = BatchContext, Result = unknown> {
+  /** The most Jobs in one call, from 1 to 1000. They are of one namespace and group. */
+  readonly size: number;
+  /** How long a due Job waits at most for its batch to fill. 0 by default, and at most 3600. */
+  readonly waitSeconds?: number | undefined;
+  /** An `Error` among its results fails that Job alone. What it throws applies to every Job. */
+  readonly handler: (
+    jobs: readonly Context[],
+  ) => BatchResults<Result> | PromiseLike<BatchResults<Result>>;
+}
+
+/** A definition whose handler gets many Jobs in one call, and takes one slot for them. */
+export interface BatchDefinition<Input = unknown, Result = unknown, Given = Input>
+  extends Omit<WorkDefinition<Input, Result, Given>, "handler" | "undo" | "messages" | "errors"> {
+  readonly batch: BatchOptions<BatchContext<Input>, Result>;
 }
 
 /** The argument that the scheduler passes to `onFailed`. */
@@ -145,7 +180,11 @@ type InlineHook = {
 export type AnyHandler =
   | InlineHandler
   | (Omit<AnyDefinition, "handler" | "onFailed"> &
-      InlineHook & { readonly handler: InlineHandler });
+      InlineHook & { readonly handler: InlineHandler; readonly batch?: undefined })
+  | (Omit<AnyBatchDefinition, "onFailed"> & InlineHook & { readonly handler?: undefined });
+
+// biome-ignore lint/suspicious/noExplicitAny: each handler declares its own input
+type AnyBatchDefinition = BatchDefinition<any, unknown, unknown>;
 
 /**
  * Where a definition is allowed, the compiler infers an inline `vi.fn()` as a function or a

@@ -9,7 +9,7 @@ import type {
   RegisterOptions,
   WorkDefinition,
 } from "../model/handler.ts";
-import type { EnqueueOptions, WorkByName } from "../model/handler-context.ts";
+import type { BatchOptions, EnqueueOptions, WorkByName } from "../model/handler-context.ts";
 import type { JobFacts, RunHistory } from "../model/job-state.ts";
 import type { JobRecord, KeptRecords } from "../model/records.ts";
 import type { SyncedList } from "../model/schedule.ts";
@@ -148,6 +148,8 @@ export interface Definitions {
   register(work: WorkByName, options?: RegisterOptions): void;
   /** The definition of a handler of this process. A plain function has none. */
   definitionOf(work: string): WorkDefinition | undefined;
+  /** The option `batch` of a handler of this process. */
+  batchOf(work: string): BatchOptions | undefined;
   /** The schemas of a definition or contract of this process. */
   contractOf(work: string): Pick<WorkDefinition, "input" | "messages"> | undefined;
   /** Whether one of those has `messages`. */

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { checkFlowLimits } from "@mesh/concurrency";
 import type { Check, Diagnostic } from "@mesh/input";
-import { isPlainMap, listOf, mapOf, problem, quote } from "@mesh/input";
+import { isPlainMap, listOf, mapOf, problem, quote, wholeNumber } from "@mesh/input";
 import { createJob, type JobSpecError } from "@mesh/jobs";
 import { isContract } from "../model/contract.ts";
 import { hookNamesOf } from "../model/failure-hook.ts";
@@ -78,7 +78,10 @@ function definition(value: unknown, pointer: string, problems: Diagnostic[]): vo
   const { defaults, concurrency, rateLimit, ordered } = value as WorkDefinition;
   const limitFields = { concurrency: anyValue, rateLimit: anyValue, ordered: anyValue };
   const before = problems.length;
-  mapOf(isContract(value) ? {} : { handler: callable }, {
+  const hasBatch = Object(value).batch !== undefined;
+  mapOf(isContract(value) || hasBatch ? {} : { handler: callable }, {
+    ...(!isContract(value) && { handler: callable }),
+    batch,
     ...limitFields,
     queue: workName,
     input: schema,
@@ -94,6 +97,7 @@ function definition(value: unknown, pointer: string, problems: Diagnostic[]): vo
     undo,
     defaults: mapOf({}, defaultFields),
   })({ ...Object(value), "~contract": undefined }, pointer, problems);
+  if (hasBatch) besideBatch(value, pointer, problems);
   problems.push(...checkFlowLimits({ concurrency, rateLimit, ordered }, pointer));
   if (problems.length > before) return;
   try {
@@ -103,6 +107,30 @@ function definition(value: unknown, pointer: string, problems: Diagnostic[]): vo
     for (const found of (error as JobSpecError).diagnostics) {
       problems.push({ ...found, pointer: `${pointer}/defaults${found.pointer}` });
     }
+  }
+}
+
+const MAX_BATCH_SIZE = 1_000;
+const MAX_BATCH_WAIT_SECONDS = 3_600;
+
+const batch = mapOf(
+  { size: wholeNumber(1, MAX_BATCH_SIZE), handler: callable },
+  {
+    waitSeconds: satisfying(
+      (value) => typeof value === "number" && value >= 0 && value <= MAX_BATCH_WAIT_SECONDS,
+      `a number from 0 to ${MAX_BATCH_WAIT_SECONDS}`,
+    ),
+  },
+);
+
+function besideBatch(value: unknown, pointer: string, problems: Diagnostic[]): void {
+  for (const field of ["handler", "undo", "messages", "errors"]) {
+    if (Object(value)[field] === undefined) continue;
+    const reason = field === "handler" ? "batch has its own" : "a batch has no steps or waits";
+    const details = { help: `remove one of them: ${reason}` };
+    problems.push(
+      problem("shape.type", `${pointer}/${field}`, "cannot be combined with batch", details),
+    );
   }
 }
 

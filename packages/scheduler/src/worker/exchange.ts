@@ -91,6 +91,7 @@ export function createExchanger(worker: WorkerState, prefetch: Prefetch): Exchan
       changeQueues(worker, prefetch, nextQueues);
       nextQueues = undefined;
     }
+    worker.batches.advance();
     const mayClaim = now >= retryAt;
     while (nextQueues === undefined) {
       const cycle = { pending, inFlight: Array.from(inFlight, ({ plan }) => plan), mayClaim, now };
@@ -294,7 +295,7 @@ async function send(worker: WorkerState, plan: SentPlan): Promise<ExchangeResult
         cursor: report?.cursor,
         ...ask,
       })),
-      slots: plan.slots,
+      slots: plan.jobs ?? plan.slots,
       ahead: plan.ahead,
       aheadBytes: plan.aheadBytes,
       keepsReservations: followsOutage(worker),

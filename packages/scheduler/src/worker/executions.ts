@@ -30,6 +30,7 @@ import {
   type AbortCause,
   type ActiveExecution,
   abandonCauseOf,
+  batchOf,
   isInterrupted,
   type WorkerState,
 } from "./state.ts";
@@ -38,7 +39,8 @@ import { mayHandOver, releaseSuccessors, takeSuccessor } from "./successors.ts";
 const NOT_ABORTED: readonly AbortCause[] = [];
 
 /**
- * Starts the handler of a claimed Job. `since` is when its slot was taken, on the monotonic clock.
+ * Starts the handler of a claimed Job, or adds the Job to a batch. `since` is when its slot was
+ * taken, on the monotonic clock.
  */
 export function startExecution(
   worker: WorkerState,
@@ -79,15 +81,21 @@ export function startExecution(
     cancelGrace: undefined,
     isolatedUntil: record.history ? startedAt + crashIsolationMs(readJob(record)) : 0,
     endIsolation: undefined,
+    batch: undefined,
   };
   worker.running.add(execution);
-  worker.busy += 1;
   queueOf(worker.queues, record).running += 1;
   worker.starvation = undefined;
-  worker.countStarted += 1;
-  worker.progressAt = startedAt;
   worker.runtime.recorder?.started(record);
   if (spec.activeDeadlineSeconds || spec.attemptDeadlineSeconds) watchDeadline(execution);
+  const batch = batchOf(worker, record.work);
+  if (batch !== undefined) {
+    worker.batches.add(execution, batch);
+    return execution;
+  }
+  worker.busy += 1;
+  worker.countStarted += 1;
+  worker.progressAt = startedAt;
   execute(worker.handlers.get(record.work) as Handler, execution);
   return execution;
 }
@@ -111,7 +119,9 @@ function finish(execution: ActiveExecution, ending: AttemptEnding): void {
   execution.endedAt = worker.clock.elapsed();
   const durationMs = execution.endedAt - execution.startedAt;
   const { name } = queueOf(worker.queues, execution.record);
-  recordExecution(worker.pace, { queue: name, spec: execution.record.spec }, durationMs);
+  // Without a pace, a queue of batches is never prefetched.
+  if (execution.batch === undefined)
+    recordExecution(worker.pace, { queue: name, spec: execution.record.spec }, durationMs);
   worker.runtime.recorder?.ended(execution.record, durationMs);
   const hook = execution.isReleased ? undefined : callOnError(worker.runtime, execution, ending);
   if (hook === undefined) vacateWhenReady(execution, ending);
@@ -164,9 +174,14 @@ function vacate(execution: ActiveExecution, ending: AttemptEnding): void {
   const { worker } = execution;
   const queue = queueOf(worker.queues, execution.record);
   queue.successors.slots = queue.running;
-  const catchesUp = needsCatchUp(worker, execution, ending);
-  if (!catchesUp) worker.busy -= 1;
+  const catchesUp = execution.batch === undefined && needsCatchUp(worker, execution, ending);
+  if (execution.batch !== undefined) {
+    worker.slotless -= 1;
+    worker.batches.leave(execution);
+  } else if (!catchesUp) worker.busy -= 1;
   queue.running -= 1;
+  // A ready batch goes before a successor.
+  worker.batches.advance();
   const hasSuccessors = queue.successors.jobs.length > 0;
   const isCovering = hasSuccessors && !catchesUp && mayHandOver(execution, ending);
   if (hasSuccessors && !isCovering) releaseSuccessors(worker, queue);
@@ -336,6 +351,7 @@ export function abort(execution: ActiveExecution, cause: AbortCause): void {
   );
   execution.abortReason ??= abortReasonOf(cause);
   inNeutralContext(() => execution.controller?.abort(execution.abortReason));
+  if (execution.batch !== undefined) worker.batches.onAbort(execution);
 }
 
 /**

@@ -64,9 +64,12 @@ function detectBlocking(worker: WorkerState): number {
 }
 
 /** Renews the leases, and aborts executions that were cancelled, timed out or taken over. */
-export async function renewLeases(worker: WorkerState): Promise<Instant | undefined> {
+export async function renewLeases(
+  worker: WorkerState,
+  among: Iterable<ActiveExecution> = worker.running,
+): Promise<Instant | undefined> {
   const { store } = worker.runtime;
-  const executions = [...worker.running].filter((execution) => needsRenewal(worker, execution));
+  const executions = [...among].filter((execution) => needsRenewal(worker, execution));
   if (executions.length === 0) return;
   const leaseMs = currentLeaseMs(worker);
   const lease = leasedUntil(store.now() + leaseMs);

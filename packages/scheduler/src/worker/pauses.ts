@@ -42,8 +42,8 @@ export async function pauseFor(
 }
 
 /**
- * Applies a new pause of a queue or group: releases its reserved Jobs, and records the pause so
- * that claims in flight release their Jobs too.
+ * Applies a new pause of a queue or group: releases its reserved and gathered Jobs, and records the
+ * pause so that claims in flight release their Jobs too.
  */
 export function followPause(worker: WorkerState, scope: Scope): void {
   if (findQueue(worker.queues, scope.queue) === undefined) return;
@@ -51,6 +51,7 @@ export function followPause(worker: WorkerState, scope: Scope): void {
   worker.pauseMark = {};
   before.next = { scope, mark: worker.pauseMark };
   worker.releaseReserved((record) => isPausedSince(worker, before, record));
+  worker.batches.release(({ record }) => isPausedSince(worker, before, record));
 }
 
 /** Whether the worker has learned of a pause of the Job's queue or group after the point `mark`. */

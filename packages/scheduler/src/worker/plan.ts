@@ -1,7 +1,7 @@
 import { sumOf } from "../model/collections.ts";
 import { isShort, type Pace, prefetchCount, prefetchLimit } from "./pace.ts";
 import type { Queue } from "./queues.ts";
-import type { PendingWrite } from "./state.ts";
+import type { Batches, PendingWrite } from "./state.ts";
 import { isSlotWanted } from "./successors.ts";
 
 // Decides what the next exchange asks for, and changes nothing: `situation.ts` reads the worker,
@@ -10,6 +10,8 @@ import { isSlotWanted } from "./successors.ts";
 // - Leases, for free slots. The slot is empty until the exchange returns.
 // - Reservations, for a backlog of short Jobs that any slot may start; see `prefetch.ts`.
 // - Successors, for the slots that a queue with a global limit already has; see `successors.ts`.
+//
+// A queue of batches gets leases too, but many for each slot, and so in an exchange of its own.
 //
 // A queue's Jobs start in order, so it gets no lease while it has reserved Jobs, and only one of
 // the exchanges under way reserves.
@@ -24,6 +26,8 @@ import { isSlotWanted } from "./successors.ts";
 // several reports in a row have shown room.
 
 const MAX_WRITES = 1_000;
+/** A claim fills no more batches than it takes to hold this many Jobs. */
+const MAX_BATCHED_JOBS = 1_000;
 /**
  * A queue that cannot be prefetched turns off the worker's prefetch after this many claims in a row
  * have left it a backlog, so that it gets its share of the slots.
@@ -63,6 +67,7 @@ export interface Situation {
   /** Executions that run, or whose results are not stored yet. */
   readonly running: number;
   readonly hasTooManyUnstored: boolean;
+  readonly batches: Pick<Batches, "sizeOf" | "countWaiting">;
   /** The values of the methods of `Prefetch` with these names. */
   readonly reserved: Readonly<Record<"size" | "target" | "room" | "freeBytes", number>>;
 }
@@ -80,8 +85,10 @@ export interface Ask {
 
 interface Claim {
   readonly asks: readonly Ask[];
-  /** The most Jobs to lease, for all queues together. */
+  /** The free slots that the claim may fill, for all queues together. */
   readonly slots: number;
+  /** The most Jobs to lease, if that is not one for each slot. */
+  readonly jobs?: number;
   /** The most Jobs to prefetch. Successors are counted separately, in `asks`. */
   readonly ahead: number;
   readonly aheadBytes: number;
@@ -172,7 +179,11 @@ function planClaim(situation: Situation): Omit<Decision, "writeCount"> {
   const needSlots = leasing.filter((queue) => !isProbed(queue) || hasLastingBacklog(queue));
   const contenders = needSlots.filter(({ fullClaims }) => free === 0 || fullClaims > 0);
 
-  const { asks, released, room } = planLeases(situation, supply, { leasing, contenders });
+  // Without a free slot, a queue of batches needs its probes like any other.
+  const singles = leasing.filter((queue) => free === 0 || situation.batches.sizeOf(queue) === 0);
+  const { asks, released, room } = planLeases(situation, supply, { leasing: singles, contenders });
+  const ofBatches = singles.length < leasing.length && planBatches(situation, free, leasing, asks);
+  if (ofBatches) return { claim: ofBatches, released: [], contenders, withheld: 0 };
   const slots = asks.some(({ mayLease }) => mayLease) ? free : 0;
   const withheld = Number(slots === 0 && !needSlots.every(hasLastingBacklog));
   const prefetched = open.filter(isPrefetched);
@@ -184,6 +195,30 @@ function planClaim(situation: Situation): Omit<Decision, "writeCount"> {
     aheadBytes: situation.reserved.freeBytes,
   };
   return { claim, released, contenders, withheld };
+}
+
+/**
+ * The claim for the first queue of batches that gets a share when the free slots are dealt out in
+ * round-robin order. `others` are the requests of the queues without batches.
+ */
+function planBatches(
+  { batches }: Situation,
+  free: number,
+  leasing: readonly QueueView[],
+  others: readonly Ask[],
+): Claim | undefined {
+  const rivals = leasing.filter((queue) =>
+    batches.sizeOf(queue) > 0
+      ? queue.asked === 0
+      : others.some((ask) => ask.queue === queue && ask.mayLease),
+  );
+  const queue = rivals.slice(0, free).find((one) => batches.sizeOf(one) > 0);
+  if (queue === undefined) return undefined;
+  const size = batches.sizeOf(queue);
+  const share = Math.ceil((free - rivals.indexOf(queue)) / rivals.length);
+  const slots = Math.min(share, Math.ceil(MAX_BATCHED_JOBS / size));
+  const asks = [{ queue, mayLease: true, mayReserve: false, successors: 0 }];
+  return { ...NO_CLAIM, asks, slots, jobs: slots * size - (batches.countWaiting(queue) % size) };
 }
 
 function supplyOf(situation: Situation): Supply {

@@ -240,7 +240,7 @@ function countLongRunning({ running, clock, pace }: WorkerState): number {
   let count = 0;
   for (const execution of running) {
     if (execution.startedAt > before) break;
-    if (!hasEnded(execution)) count += 1;
+    if (!hasEnded(execution) && execution.batch === undefined) count += 1;
   }
   return count;
 }

@@ -9,7 +9,7 @@ import { parseSpec } from "../model/spec.ts";
 import { withNotes } from "../model/writes.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
 import type { WriteStore } from "../stores/store.ts";
-import type { WorkerState } from "./state.ts";
+import { countHeld, type WorkerState } from "./state.ts";
 
 // Decides whether a reserved or claimed Job may start, and builds the records to start or release
 // it.
@@ -18,8 +18,8 @@ import type { WorkerState } from "./state.ts";
 const MAX_UNSTORED = 1_000;
 
 /** Whether so many results wait to be stored that no more Jobs start. */
-export const hasTooManyUnstored = ({ running, busy }: WorkerState): boolean =>
-  running.size - busy >= MAX_UNSTORED;
+export const hasTooManyUnstored = (worker: WorkerState): boolean =>
+  countHeld(worker) - worker.busy >= MAX_UNSTORED;
 
 /**
  * Decides whether a claimed or prefetched Job starts, fails at its deadline, or is released because

@@ -3,7 +3,7 @@ import type { Prefetch } from "./prefetch.ts";
 import { dueQueues, findQueue, type Queue } from "./queues.ts";
 import { hasTooManyUnstored } from "./reserved-jobs.ts";
 import { siblingsOf } from "./siblings.ts";
-import type { WorkerState } from "./state.ts";
+import { countHeld, type WorkerState } from "./state.ts";
 
 /** The most concurrent exchanges of one worker, on a database that allows several writers. */
 const MAX_IN_FLIGHT = 3;
@@ -33,7 +33,8 @@ export function situationOf(worker: WorkerState, prefetch: Prefetch, cycle: Cycl
     concurrency: worker.concurrency,
     prefetch: worker.prefetch,
     busy: worker.busy,
-    running: worker.running.size,
+    running: countHeld(worker),
+    batches: worker.batches,
     hasTooManyUnstored: hasTooManyUnstored(worker),
     reserved: {
       size: prefetch.size(),

@@ -14,7 +14,7 @@ import { startExecution } from "./executions.ts";
 import { isPausedSince } from "./pauses.ts";
 import { releaseClaims } from "./report.ts";
 import { checkStart } from "./reserved-jobs.ts";
-import type { ClaimedJob, PauseMark, WorkerState } from "./state.ts";
+import { batchOf, type ClaimedJob, countHeld, type PauseMark, type WorkerState } from "./state.ts";
 import { deferSuspects, isolatedExecution, startSuspect } from "./suspects.ts";
 
 /** The event that fails a claimed Job at its deadline. The claim does not count as an attempt. */
@@ -55,14 +55,14 @@ export async function startLeased(
     !worker.isStopped &&
     !worker.isExclusive &&
     (crashIsolationMs(state) === 0 || !isolatedExecution(worker));
-  const hasSlot = (): boolean =>
-    (worker.prefetch ? worker.busy : Math.max(worker.busy, worker.running.size)) <
-    worker.concurrency;
+  const hasRoomFor = ({ work }: JobRecord): boolean =>
+    (worker.prefetch ? worker.busy : Math.max(worker.busy, countHeld(worker))) <
+      worker.concurrency || batchOf(worker, work) !== undefined;
   const suspect = jobs.find(
     ({ record, state }) =>
       freezeSuspicion(state) &&
       isAdmitted({ record, state }) &&
-      hasSlot() &&
+      hasRoomFor(record) &&
       checkStart({ record, spec: state.job.spec }, leaseMs, runtime.store.now()) === "start",
   );
   if (suspect !== undefined) worker.isExclusive = true;
@@ -73,11 +73,12 @@ export async function startLeased(
     const now = runtime.store.now();
     const decision = checkStart(job, leaseMs, now);
     if (decision === "expire") expired.push(expiryOfClaim(record, now));
-    else if (decision === "start" && isAdmitted({ record, state }) && hasSlot()) {
+    else if (decision === "start" && isAdmitted({ record, state }) && hasRoomFor(record)) {
       startExecution(worker, job, { since: since ?? clock.elapsed(), lease: "own" });
     } else released.push(job);
     if (decision === "release") late += 1;
   }
+  worker.batches.advance();
   try {
     if (expired.length + released.length > 0) await undoClaims(worker, expired, released);
   } finally {
@@ -91,7 +92,8 @@ async function startOrRelease(worker: WorkerState, suspect: ClaimedJob): Promise
   if (!(await startSuspect(worker, suspect))) await undoClaims(worker, [], [suspect]);
 }
 
-async function undoClaims(
+/** Fails the expired Jobs, and gives back the others without counting an attempt. */
+export async function undoClaims(
   worker: WorkerState,
   expired: readonly PendingEvent[],
   released: readonly { readonly record: JobRecord }[],

@@ -1,8 +1,14 @@
 import type { Instant } from "@mesh/input";
-import { type Execution, hasEnded, type Supervisor } from "../handlers/execution/execution.ts";
+import {
+  type BatchCall,
+  type Execution,
+  hasEnded,
+  type Supervisor,
+} from "../handlers/execution/execution.ts";
 import type { Pauser } from "../jobs/rate-limits.ts";
 import type { AttemptEnding, PendingEvent, Sent } from "../jobs/transitions.ts";
 import type { Handler } from "../model/handler.ts";
+import type { BatchOptions } from "../model/handler-context.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 import type { Cancel, Clock } from "../runtime/clock.ts";
 import type { WorkerRuntime } from "../runtime/context.ts";
@@ -92,7 +98,49 @@ export interface ActiveExecution extends Execution {
    * workers. Calling it lets the worker start other Jobs again.
    */
   endIsolation: (() => void) | undefined;
+  batch: Batch | undefined;
 }
+
+/** Executions that start together, in one slot. Its times are on the monotonic clock. */
+export interface Batch extends Pick<BatchOptions, "size" | "handler"> {
+  readonly key: string;
+  readonly work: string;
+  readonly members: Set<ActiveExecution>;
+  /** `waitSeconds` after its first Job was claimed. */
+  readonly heldUntil: number;
+  /** `waitSeconds` after its oldest Job became due. */
+  dueAt: number;
+  /** Since when it lacks only a slot. */
+  readyAt?: number;
+  /** Whether it could not start right after the claim of its first Job. */
+  hasWaited: boolean;
+  /** Set when its members are invoked. */
+  call?: BatchCall;
+}
+
+/** The batches of a worker: see `batches.ts`. */
+export interface Batches {
+  /** Adds a new execution to a batch, which a later `advance` starts. */
+  add(execution: ActiveExecution, options: BatchOptions): void;
+  /** Starts the ready batches in the free slots. In a stopped worker, it releases all that wait. */
+  advance(): void;
+  /** Takes an execution out of its batch. The last one frees the slot. */
+  leave(execution: ActiveExecution): void;
+  /** Ends an aborted member that has not been invoked. */
+  onAbort(execution: ActiveExecution): void;
+  /** Releases the matching Jobs of the batches that wait, without counting an attempt. */
+  release(matches: (execution: ActiveExecution) => boolean): void;
+  /** The least `size` of the queue's handlers, or 0 if one of them takes no batches. */
+  sizeOf(queue: Readonly<Queue>): number;
+  /** The number of the queue's Jobs in batches that have not started. */
+  countWaiting(queue: Readonly<Queue>): number;
+}
+
+export const batchOf = ({ runtime }: WorkerState, work: string): BatchOptions | undefined =>
+  runtime.definitions?.batchOf(work);
+
+/** The executions that have a slot or an unstored result. A running batch counts as one. */
+export const countHeld = ({ running, slotless }: WorkerState): number => running.size - slotless;
 
 export const hasSlot = ({ stage }: Execution): boolean => stage !== "storing";
 
@@ -157,6 +205,11 @@ export interface WorkerState extends WorkerOptions, Supervisor {
   prefetch: boolean | number;
   /** Slots in use, including those reserved for a claim in progress. */
   busy: number;
+  batches: Batches;
+  /** The members of batches, less one for each running batch. */
+  slotless: number;
+  /** Whether a batch waits for Jobs that are not due yet. `runDue` and a manual worker do not. */
+  awaitsNewJobs: boolean;
   /** The number of free slots that prefetched Jobs must leave to queues that cannot prefetch. */
   withheld: number;
   /** The due queues that wait for a slot. */

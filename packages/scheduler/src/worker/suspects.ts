@@ -87,6 +87,7 @@ export async function startSuspect(worker: WorkerState, job: ClaimedJob): Promis
       ]);
     }
     execution = startExecution(worker, starting, { since: clock.elapsed(), lease: "own" });
+    worker.batches.advance();
     if (runsAlone && isAccountable) endIsolationAfter(worker, execution, isolationMs, reopen);
     return true;
   } finally {

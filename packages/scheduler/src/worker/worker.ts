@@ -10,6 +10,7 @@ import { type QueueReport, type ServedQueue, withoutBookmark } from "../stores/e
 import { hasOpenOffer, OFFER_MS } from "../stores/fairness.ts";
 import type { WorkGroup } from "../stores/flow.ts";
 import { pausesIn } from "../stores/notifications.ts";
+import { createBatches } from "./batches.ts";
 import { catchUp } from "./catch-up.ts";
 import { createExchanger } from "./exchange.ts";
 import { abort, abortAll, allSettled, allStored, onHandlerEnd } from "./executions.ts";
@@ -29,7 +30,7 @@ import { startFlushing } from "./recorder.ts";
 import { eventSender } from "./report.ts";
 import { siblingsOf } from "./siblings.ts";
 import { stallWatcher } from "./stalls.ts";
-import type { ActiveExecution, WorkerOptions, WorkerState } from "./state.ts";
+import { type ActiveExecution, batchOf, type WorkerOptions, type WorkerState } from "./state.ts";
 import { transientSet } from "./transient-set.ts";
 
 /** Runs Jobs in this process. */
@@ -105,6 +106,7 @@ export function startWorker(runtime: WorkerRuntime, options: WorkerOptions): Wor
     onFreeSlot() {
       // Wake the exchanger first, so that its round trip overlaps with the prefetched Jobs.
       exchanger.wake();
+      worker.batches.advance();
       prefetch.fillSlots();
     },
     onStored: () => exchanger.wake(),
@@ -123,6 +125,9 @@ export function startWorker(runtime: WorkerRuntime, options: WorkerOptions): Wor
     onHandlerEnd,
     pauseMark: {},
     busy: 0,
+    batches: undefined as never,
+    slotless: 0,
+    awaitsNewJobs: !options.isManual,
     withheld: 0,
     contenders: [],
     startedSuccessors: [],
@@ -135,6 +140,7 @@ export function startWorker(runtime: WorkerRuntime, options: WorkerOptions): Wor
     tickAt: clock.elapsed(),
     extension: { ms: 0, until: 0 },
   };
+  worker.batches = createBatches(worker);
   siblingsOf(worker).workers.add(worker);
   const checkLimits = limitChecker(worker);
   checkLimits();
@@ -208,6 +214,8 @@ export function startWorker(runtime: WorkerRuntime, options: WorkerOptions): Wor
     },
     listed,
     async idle() {
+      worker.awaitsNewJobs = false;
+      worker.batches.advance();
       await Promise.all([withReclaimLock(reclaimer(worker)), listed]);
       let offerWaits = 0;
       while (!worker.isStopped) {
@@ -235,6 +243,7 @@ export function startWorker(runtime: WorkerRuntime, options: WorkerOptions): Wor
       worker.maxStarted = before + 1;
       await exchanger.quiet().finally(() => {
         worker.maxStarted = 0;
+        worker.batches.advance();
       });
       await allSettled(worker);
       return worker.countStarted > before;
@@ -258,6 +267,7 @@ export function startWorker(runtime: WorkerRuntime, options: WorkerOptions): Wor
     async stop(drainMs) {
       worker.isStopped = true;
       worker.handOverAt = Math.min(worker.handOverAt, clock.elapsed() + (drainMs * 2) / 3);
+      worker.batches.advance();
       const idle = Promise.all([
         rotation.stop(),
         prefetch.stop(),
@@ -292,6 +302,8 @@ function limitChecker(worker: WorkerState): () => void {
     for (const work of served) {
       const limit = definitions?.limitsOf(work).concurrency?.perProcess ?? 0;
       if (limit <= concurrency) continue;
+      // A limit counts Jobs, and one slot holds a whole batch.
+      if (works.some((one) => batchOf(worker, one) && definitions?.queueOf(one) === work)) continue;
       const message =
         `${work} has concurrency.perProcess ${limit}, ` +
         `but this worker's concurrency is ${concurrency} for all handlers: ` +

@@ -9,7 +9,7 @@ import { internalOf } from "../../src/stores/store.ts";
 import { memoryStore } from "../../src/testing.ts";
 import { waitUntil } from "./time.ts";
 
-type StartOptions = { concurrency?: number; prefetch?: number };
+type StartOptions = { concurrency?: number; prefetch?: boolean | number };
 
 /** A started scheduler that records its events and stops with the test. */
 export async function started(

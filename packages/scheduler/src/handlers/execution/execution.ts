@@ -64,6 +64,16 @@ export interface Execution {
   hasProgressed: boolean;
   /** Whether the Job has received an error that quotes data, which its result may repeat. */
   hasQuoted: boolean;
+  /** Set for a Job of a definition with `batch`. It has a `call` once the Job is invoked. */
+  readonly batch: { readonly call?: BatchCall } | undefined;
+}
+
+/** What the executions of a batch share: see `handlers/batch.ts`. */
+export interface BatchCall {
+  /** Adds the context to the call of the batch's handler, and returns the result of its Job. */
+  join(context: HandlerContext): Promise<unknown>;
+  /** Stops waiting for this execution to join. */
+  leave(execution: Execution): void;
 }
 
 /** What an execution needs from its worker. */
