@@ -15,7 +15,8 @@ const DECLARATIONS = Symbol.for("@mesh/nestjs/declarations");
 
 /** Everything that `defineWork` takes, except the handler. A contract is such a value. */
 export type WorkOptions = Omit<WorkDefinition, "handler" | "onFailed"> & {
-  onFailed?(job: FailedJobContext): unknown;
+  // biome-ignore lint/suspicious/noExplicitAny: each contract declares its own input
+  onFailed?(job: FailedJobContext<any>): unknown;
   /** Makes the method the handler of a batch, which gets a list of `BatchContext`. */
   readonly batch?: Omit<BatchOptions, "handler"> | undefined;
 };

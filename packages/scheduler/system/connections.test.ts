@@ -10,8 +10,9 @@ import { connect, release } from "../src/stores/postgres/pool.ts";
 import type { SqlStore } from "../src/stores/sql/store.ts";
 import type { InternalStore } from "../src/stores/store.ts";
 import { internalOf } from "../src/stores/store.ts";
+import { jobsOf, recorded } from "../test/batches/batches.ts";
 import { postgresStore } from "../test/support/internal-stores.ts";
-
+import { started } from "../test/support/started.ts";
 import { waitUntil } from "../test/support/time.ts";
 import { freshDatabase } from "./fresh-database.ts";
 import { startPgBouncer } from "./pgbouncer.ts";
@@ -252,6 +253,26 @@ it("behind PgBouncer a scheduler warns once, polls, and leaves no LISTEN", async
   expect(results.flatMap(({ rows }) => rows[0].channels)).toEqual([]);
   expect(codes("store.warning")).toEqual(["noNotifications"]);
   expect(codes("store.unreachable")).toEqual([]);
+});
+
+it("behind PgBouncer a batch fills, and leaves out a Job that was cancelled", async () => {
+  const connectionString = await poolerUrl();
+  const { schema, newPool } = postgresFixture();
+  const open = () => postgresStore(newPool({ connectionString }), { schema });
+  const { a, calls } = recorded({
+    size: 3,
+    waitSeconds: 5,
+    handler: (jobs) => jobs.map(({ id }) => id),
+  });
+  const { reaches } = await started({ a }, { store: open(), concurrency: 1 });
+  const web = createScheduler({ store: open(), onEvent() {} });
+  onTestFinished(() => web.stop());
+  await web.enqueueMany(jobsOf(2));
+  await reaches("j1", "running");
+  await web.cancel("j0");
+  await web.enqueueMany(jobsOf(3).slice(2));
+  expect((await web.waitFor("j2")).result).toBe("j2");
+  expect(calls).toEqual([[1, 2]]);
 });
 
 it("behind PgBouncer notifications arrive on a separate listen pool", async () => {

@@ -11,8 +11,11 @@ import {
   type Target,
 } from "./library.ts";
 import { forEachIndex } from "./load.ts";
+import { counter, list, type Trial } from "./trial.ts";
 
 const QUEUE = "bench";
+/** One for each connection of the default pool. With one for each slot, pg-boss is slower. */
+const BATCH_FETCHERS = 10;
 
 export const pgBoss: Library = {
   title: "pg-boss",
@@ -48,6 +51,33 @@ export async function client(place: Place) {
   const boss = await create(place).start();
   await boss.createQueue("w");
   return boss;
+}
+
+/**
+ * Times Jobs from one `insert` until all are stored as completed. The fetchers are woken instead of
+ * waiting for their poll.
+ */
+export async function drainBatches(
+  trial: Trial,
+  batchSize: number,
+  handler: () => Promise<void>,
+): Promise<void> {
+  const [boss, handled] = [await client(trial), counter()];
+  const options = { batchSize, burstWhenBatchFull: true, pollingIntervalSeconds: 0.5 };
+  const run = async (batch: readonly unknown[]): Promise<void> => {
+    await handler();
+    batch.forEach(handled.add);
+  };
+  const fetchers = list(BATCH_FETCHERS, () => boss.work("w", options, run));
+  const ids: readonly string[] = await Promise.all(fetchers);
+  const jobs = list(trial.size, (index) => ({ data: { index } }));
+  const unfinished = "select from pgboss.job where state <> 'completed' limit 1";
+  await trial.time(async () => {
+    await boss.insert("w", jobs);
+    for (const id of ids) boss.notifyWorker(id);
+    await handled.reached(trial.size);
+    while ((await boss.getDb().executeSql(unfinished)).rows.length > 0);
+  });
 }
 
 function construct({ location, peersFolder }: Target, options: object = {}) {

@@ -13,7 +13,13 @@ import { durationMs } from "../validation/durations.ts";
 import { renewLeases } from "./leases.ts";
 import { type Queue, queueOf } from "./queues.ts";
 import { undoClaims } from "./start.ts";
-import { type ActiveExecution, type Batch, type Batches, batchOf, type WorkerState } from "./state.ts";
+import {
+  type ActiveExecution,
+  type Batch,
+  type Batches,
+  batchOf,
+  type WorkerState,
+} from "./state.ts";
 
 /**
  * With many groups, a handler's batches fill slowly. Once those that wait reach this number, or

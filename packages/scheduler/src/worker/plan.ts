@@ -207,9 +207,12 @@ function planBatches(
   leasing: readonly QueueView[],
   others: readonly Ask[],
 ): Claim | undefined {
+  // Claims overlap only for a backlog that no limit bounds, and whose slots no other queue wants.
+  const mayOverlap = ({ report }: QueueView): boolean =>
+    leasing.length === 1 && report?.state === "backlog" && !report.isLimited;
   const rivals = leasing.filter((queue) =>
     batches.sizeOf(queue) > 0
-      ? queue.asked === 0
+      ? queue.asked === 0 || mayOverlap(queue)
       : others.some((ask) => ask.queue === queue && ask.mayLease),
   );
   const queue = rivals.slice(0, free).find((one) => batches.sizeOf(one) > 0);

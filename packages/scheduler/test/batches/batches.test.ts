@@ -88,8 +88,7 @@ it("promises among the results are awaited", async () => {
 it.each<[string, BatchOptions["handler"], RegExp]>([
   ["too few results", () => [1, 2], /of a returned a list of length 2 for a batch of length 3/],
   ["too many results", () => [1, 2, 3, 4], /length 4 .*one result for each Job/],
-  // @ts-expect-error The results are a list.
-  ["another value", () => ({ errors: true }), /returned .* return nothing, or a list/],
+  ["another value", () => ({ errors: true }) as never, /returned .* return nothing, or a list/],
   // @ts-expect-error A batch has no steps.
   ["a step", ([job]) => job?.step("s", () => 1), /step was called in a batch of a/],
   // @ts-expect-error It has no children.

@@ -12,7 +12,12 @@ import { gate, started } from "../support/started.ts";
 import { waitUntil } from "../support/time.ts";
 
 export const jobsOf = (count: number, fieldsAt: (i: number) => object = () => ({})) =>
-  Array.from({ length: count }, (_, i) => ({ work: "a" as const, id: `j${i}`, input: i, ...fieldsAt(i) }));
+  Array.from({ length: count }, (_, i) => ({
+    work: "a" as const,
+    id: `j${i}`,
+    input: i,
+    ...fieldsAt(i),
+  }));
 
 /** A definition that records the inputs of each call. By default only a full batch starts. */
 export function recorded(options: Partial<BatchOptions>, fields: object = {}) {

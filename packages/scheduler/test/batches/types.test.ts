@@ -74,6 +74,8 @@ it("the compiler refuses a wrong definition", () => {
   // @ts-expect-error A batch has no steps.
   defineWork({ input, batch: { size: 1, handler: ([job]) => void job?.step } });
   // @ts-expect-error A handler returns nothing or a list.
+  defineWork({ input, batch: { size: 1, handler: () => ({ errors: false }) } });
+  // @ts-expect-error So does an async one.
   defineWork({ input, batch: { size: 1, handler: async () => ({ errors: false }) } });
   createTestScheduler({
     now,

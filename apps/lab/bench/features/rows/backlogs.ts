@@ -1,13 +1,16 @@
 import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { HandlerContext } from "@mesh/scheduler";
 import { peerLoader } from "../../base/peers.ts";
 import * as bullmq from "../../libraries/bullmq.ts";
 import * as graphile from "../../libraries/graphile-worker.ts";
 import * as mesh from "../../libraries/mesh.ts";
+import * as pgBoss from "../../libraries/pg-boss.ts";
 import { list } from "../../libraries/trial.ts";
 import type { Topic } from "./feature.ts";
 
 const handler = (): void => {};
+const bulkCall = (): Promise<void> => sleep(20);
 const inGroups = (index: number) => ({ group: `g${index % 20}` });
 
 export const backlogs: Topic = {
@@ -173,6 +176,13 @@ export const backlogs: Topic = {
       size: 200,
       mesh: (t) =>
         mesh.drain(t, { handler, onSucceeded: handler, middleware: [(_, next) => next()] }),
+    },
+    {
+      name: "batches",
+      unit: "batches of 100, whose handler takes 20 ms",
+      size: 1000,
+      mesh: (t) => mesh.drain(t, { batch: { size: 100, waitSeconds: 1, handler: bulkCall } }),
+      pgBoss: (t) => pgBoss.drainBatches(t, 100, bulkCall),
     },
     {
       name: "complete",
