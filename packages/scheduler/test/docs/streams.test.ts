@@ -9,7 +9,7 @@ const SOURCES = {
   work,
   events,
   model: "export declare function askModel(_: string, __: AbortSignal): AsyncIterable<string>;",
-  users: "export declare function mayRead(_: unknown, job: { group?: string }): Promise<boolean>;",
+  users: "export declare function mayRead(_: unknown, job: object): Promise<boolean>;",
   scheduler: `
     import { createScheduler } from "@mesh/scheduler";
     import { sqliteStore } from "@mesh/scheduler/sqlite";
