@@ -7,9 +7,11 @@ export const testedElsewhere: Readonly<Record<string, string>> = {
   "docs/library/bullmq.md": "packages/scheduler/system/stacks-bullmq.test.ts",
   "docs/library/dashboard.md": "packages/scheduler/test/dashboard/document.test.ts",
   "packages/scheduler/README.md": "packages/scheduler/system/examples.test.ts",
+  "docs/library/long-workflows.md": "packages/scheduler/test/docs/long-workflows.test.ts",
   "docs/library/nestjs.md": "packages/nestjs/system/replicas.test.ts",
   "docs/library/nextjs.md": "packages/scheduler/system/stacks-nextjs.test.ts",
   "docs/library/production.md": "packages/scheduler/system/production-worker.test.ts",
+  "docs/library/streams.md": "apps/lab/system/stream-recipe.test.ts",
   "docs/library/tutorial.md": "apps/lab/system/tutorial.test.ts",
   "docs/library/transaction-recipes.md": "packages/scheduler/system/recipes.test.ts",
 };
