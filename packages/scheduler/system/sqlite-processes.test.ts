@@ -66,6 +66,31 @@ it("processes that create the file at once run each Job of each other once", asy
   expect([started.length, new Set(started).size]).toEqual([200, 200]);
 });
 
+it("a reader gets the values and progress of another process while the Job runs", async () => {
+  const file = newFile();
+  const [worker, reader] = [processOn(file), processOn(file)];
+  await worker.run(`scheduler.register({
+      async chat(context) {
+        globalThis.context = context;
+        await new Promise((resolve) => { globalThis.end = resolve; });
+      },
+    });
+    await scheduler.start(); ${enqueue("chat", "chat")}`);
+  await expect.poll(() => worker.run("return Boolean(globalThis.end)"), PATIENTLY).toBe(true);
+  await reader.run(`globalThis.entries = scheduler.watch("chat")`);
+  for (const [code, expected] of [
+    ["context.emit(1)", { type: "value", value: 1 }],
+    ["context.progress(2)", { type: "progress", value: 2 }],
+    ["context.progress(3)", { type: "progress", value: 3 }],
+    ["context.emit(4)", { type: "value", value: 4 }],
+    ["end()", { type: "end" }],
+  ] as const) {
+    const next = reader.run("return (await entries.next()).value");
+    await worker.run(`setTimeout(() => ${code}, 100)`);
+    expect(await next).toMatchObject(expected);
+  }
+});
+
 it("a process that opens the file leaves running Jobs alone, and can cancel them", async () => {
   const file = newFile();
   const worker = await workerWithSlowJob(file);

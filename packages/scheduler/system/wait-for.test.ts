@@ -1,7 +1,7 @@
 // `waitFor` and `watch` are told of their Jobs. Most tests stop the clock, so that no poll is due.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type pg from "pg";
+import pg from "pg";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { createScheduler, type HandlerContext } from "../src/index.ts";
 import { grantsSql, postgresStore } from "../src/postgres.ts";
@@ -131,6 +131,30 @@ it("more ends than fit into one notification all arrive", async () => {
   await until(() => caller.count(/^listen \w+_news/) === 1);
   await worker.scheduler.runDue({ concurrency: 300 });
   expect(await waiting).toHaveLength(300);
+});
+
+it.each(["cancelMany", "runDue"])("all ends arrive if a script exits after %s", async (call) => {
+  const { newProcess, worker, schema } = await setUp();
+  const jobs = await worker.scheduler.enqueueMany(Array(300).fill({ work: "job" }));
+  const caller = newProcess();
+  const waiting = Promise.all(jobs.map(({ id }) => caller.scheduler.waitFor(id)));
+  await untilIdle(caller);
+  const pool = new pg.Pool({ connectionString: serverUrl });
+  pool.on("connect", (client) => {
+    const query = client.query.bind(client);
+    const slowly = (config: pg.QueryConfig) =>
+      /^ended /.test(`${config.values?.[1]}`)
+        ? sleep(100).then(() => query(config))
+        : query(config);
+    Object.assign(client, { query: slowly });
+  });
+  const store = postgresStore(pool, { schema });
+  const script = createScheduler({ store, work: { job: () => 1 }, onEvent() {} });
+  onTestFinished(() => script.stop());
+  if (call === "cancelMany") await script.cancelMany({ work: "job" });
+  else await script.runDue({ concurrency: 300 }).then(() => script.stop());
+  await pool.end();
+  expect(await Promise.race([waiting, sleep(3_000)])).toHaveLength(300);
 });
 
 it("a caller returns its connection after its last wait, and uses it again", async () => {

@@ -126,6 +126,7 @@ export function postgresDatabase(
       planner.stop();
       listenerOf(listen).endLinger?.();
       const topics = watcher.close();
+      await notifier.endsSent();
       if (topics.length > 0) await database.sendAll(exec, [], topics).catch(() => undefined);
     },
     now: clock.now,

@@ -60,7 +60,7 @@ export function notifications({ pool, listen, schema, sessions, warn }: Notifica
   const ownChanges = emitter<Parameters<ChangeListener>>();
   /** The keys of the ended Jobs that wait for an earlier notification of such keys to be sent. */
   const unsentEnds: string[] = [];
-  let isSendingEnds = false;
+  let sendingEnds: Promise<void> = Promise.resolve();
   const canListen = listen !== pool || sizeOf(pool) > 1;
   const isListening = (): boolean => listenerOf(listen).isListening?.(channel) ?? false;
   const callListeners: NewsListener = (...news) => {
@@ -104,11 +104,9 @@ export function notifications({ pool, listen, schema, sessions, warn }: Notifica
   };
   /** Sends ends without the delay of `NOTIFY_MS`, because a caller is waiting for each. */
   const sendEnds = async (): Promise<void> => {
-    isSendingEnds = true;
-    while (unsentEnds.length > 0) {
-      await send(payloadOf("ended", `${self}.0`, unsentEnds.splice(0, countFitting(unsentEnds))));
+    for (const keys = unsentEnds.splice(0); keys.length > 0;) {
+      await send(payloadOf("ended", `${self}.0`, keys.splice(0, countFitting(keys))));
     }
-    isSendingEnds = false;
   };
   return {
     jobChanges: {
@@ -155,14 +153,17 @@ export function notifications({ pool, listen, schema, sessions, warn }: Notifica
       send: (message) => send(payloadOf(PEERS, self, message)),
       listen: messages.listen,
     } satisfies PeerChannel,
+    /** Resolves once the ends that were notified so far are sent. */
+    endsSent: (): Promise<void> => sendingEnds,
     hasListeners: (): boolean => listeners.size > 0,
     /** After a commit: notifies this process at once, and the others soon. */
     async notify(topic: Topic, works: Works): Promise<void> {
       if (topic === "ended") {
         ownChanges.emit(topic, works);
         for (const key of works ?? []) unsentEnds.push(key);
-        if (!isSendingEnds) void sendEnds();
-        return nextTick();
+        // A script may exit next, and only a rare poll would find these ends.
+        sendingEnds = sendingEnds.then(sendEnds);
+        return sendingEnds;
       }
       callListeners(topic, works, ticket);
       const later = justSent.get(topic);
