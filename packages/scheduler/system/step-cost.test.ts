@@ -28,7 +28,7 @@ function setUp(handler: Handler, now?: () => number) {
     const query = client.query.bind(client);
     const counted = (config: pg.QueryConfig, ...rest: []) => {
       total.statements += 1;
-      if (OF_HANDLERS.test(method.getStore() ?? "") && !config.text?.includes("pg_notify"))
+      if (OF_HANDLERS.test(method.getStore() ?? "") && !config.text?.includes("from pg_notify"))
         total.ofHandlers += 1;
       return query(config, ...rest);
     };
