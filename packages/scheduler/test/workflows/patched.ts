@@ -94,7 +94,7 @@ export function patchedContract(name: string, storeAt: StoreAt): void {
         await send("next");
       }
       expect(paid).toEqual(["old 0", "new 1"]);
-      expect((await client.whyJob("job")).message).toContain("older code");
+      expect((await client.whyJob("job"))?.message).toContain("older code");
       await during.run(5);
       expect(paid).toEqual(["old 0", "new 1", "new 2"]);
     });
