@@ -37,7 +37,8 @@ it("reads a bounded number of rows for each step that it undoes or forgets", asy
   const { newWorker, sql, schema } = await sqlCallsFixture();
   const keys = Array.from({ length: 600 }, (_, index) => `${index}`);
   async function handler({ step }: HandlerContext) {
-    await Promise.all(keys.map((key, i) => step(i % 2 ? "mail" : "hotel", () => {}, { key })));
+    for (const name of ["hotel", "mail"])
+      await Promise.all(keys.slice(keys.length / 2).map((key) => step(name, () => {}, { key })));
     throw new Error("declined");
   }
   const worker = newWorker({ trip: { handler, undo: { hotel() {} } } });

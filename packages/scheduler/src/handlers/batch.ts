@@ -68,7 +68,10 @@ async function callWith(handler: BatchOptions["handler"], all: readonly Member[]
   if (members.length === 0) return;
   const settle = (member: Member, outcome: unknown, isThrown: boolean): void => {
     if (outcome === SNOOZE) member.resolve(snoozeLike(member, members));
-    else if (isThrown || Error.isError(outcome) || outcome instanceof Error) member.reject(outcome);
+    else if (isThrown || isError(outcome)) member.reject(outcome);
+    // The handler has returned the list of `Promise.allSettled`, and this Job has failed.
+    else if (Object(outcome).status === "rejected" && isError(Object(outcome).reason))
+      member.reject(Object(outcome).reason);
     else member.resolve(outcome);
   };
   try {
@@ -84,6 +87,8 @@ async function callWith(handler: BatchOptions["handler"], all: readonly Member[]
     for (const member of members) settle(member, error, true);
   }
 }
+
+const isError = (value: unknown): boolean => Error.isError(value) || value instanceof Error;
 
 /** One result for each member. Throws if the handler's return value cannot be paired with them. */
 function resultsOf(returned: unknown, members: readonly Member[]): readonly unknown[] {

@@ -233,9 +233,6 @@ function snooze(execution: Execution, options: Parameters<Functions["snooze"]>[0
 async function complete(execution: Execution, options: CompleteOptions): Promise<never> {
   const steps = stepsOf(execution);
   if (steps.isInert() || steps.isSuspended()) return refuseInTransaction("complete");
-  // A reader stops at the Job's end, so the stream must be stored first.
-  const flushing = steps.flushStream();
-  if (flushing) await flushing;
   const checked = isPlainMap(options)
     ? { ...options, result: parseNow(execution, "result", options.result) }
     : options;
@@ -267,7 +264,13 @@ async function completeWithin(execution: Execution, options: CompleteOptions): P
     const event = { ...success, taskId: currentTask(state).id, at: store.now() };
     const write = withResult(advanceJob(record, state, event, retention).write, result);
     if (write?.next?.status === "succeeded") {
-      if (await store.jobData.saveWithin(transaction, write).catch(refuse)) return write;
+      if (await store.jobData.saveWithin(transaction, write).catch(refuse)) {
+        // A reader stops at the Job's end, so the rest of its stream must commit with that.
+        const rest = (await execution.steps?.unsavedStream()) ?? [];
+        const batches = rest.map((batch) => ({ ...batch, at: event.at }));
+        if (batches.length > 0) await store.streams.append(write.next, batches, transaction);
+        return write;
+      }
     }
     throw leaseLost(`${record.id} was not completed`);
   };

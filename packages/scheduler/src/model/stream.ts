@@ -27,6 +27,9 @@ export interface StreamBatch {
   readonly runs: readonly (StreamSource & { readonly items: readonly StreamItem[] })[];
 }
 
+/** The JSON of a batch begins with this and its `bytes`, which retention reads in SQL. */
+export const BATCH_PREFIX = '{"bytes":';
+
 export interface NumberedItem extends StreamSource {
   readonly number: number;
   readonly item: StreamItem;

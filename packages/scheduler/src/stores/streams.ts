@@ -8,7 +8,7 @@ export interface StreamStore {
    * Stores a batch and journal entries, all or none. It is safe to repeat. Returns false if the Job
    * has changed since it was read. `writeStep` and `tryWriteSteps` can store a batch alone.
    */
-  append(job: JobRecord, entries: readonly JobDataEntry[]): Promise<boolean>;
+  append(job: JobRecord, entries: readonly JobDataEntry[], transaction?: unknown): Promise<boolean>;
   /** The next batches that have an item after this number: at least one, and a bounded size. */
   after(job: JobRecord, number: number): Promise<readonly JobDataEntry[]>;
   /** Up to `count` of the newest batches, newest first. */

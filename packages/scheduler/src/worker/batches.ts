@@ -29,6 +29,8 @@ const MAX_WAITING_BATCHES = 100;
 const MAX_FULL_BATCHES = 10;
 /** A ready batch is released for other workers if ordinary Jobs keep every slot for this long. */
 const SLOT_WAIT_MS = 1_000;
+/** Any ready batch is released once it has waited for a slot for this share of a Job's deadline. */
+const DEADLINE_SHARE = 0.1;
 
 export function createBatches(worker: WorkerState): Batches {
   const { clock } = worker;
@@ -79,13 +81,14 @@ export function createBatches(worker: WorkerState): Batches {
       void run(worker, batch);
     }
   };
-  /** When a waiting batch must be looked at again, unless a slot becomes free first. */
+  /** When a waiting batch must be checked again, unless a slot becomes free first. */
   const wakeAtOf = (batch: Batch, now: number): number => {
     const startAt = startAtOf(worker, batch);
     if (startAt > now) return startAt;
     batch.readyAt ??= now;
     // Batches that follow each other stay: after a release, the same group could always go first.
-    return running === 0 ? batch.readyAt + SLOT_WAIT_MS : Infinity;
+    const waitMs = running === 0 ? SLOT_WAIT_MS : Infinity;
+    return batch.readyAt + Math.min(waitMs, batch.deadlineMs * DEADLINE_SHARE);
   };
   const advance = (): void => {
     if (waiting.size === 0 && timer === undefined) return;
@@ -120,12 +123,16 @@ export function createBatches(worker: WorkerState): Batches {
       const heldUntil = startedAt + durationMs(waitSeconds);
       let batch = newest.get(key);
       if (batch === undefined || batch.members.size >= batch.size) {
-        const times = { heldUntil, dueAt: heldUntil, hasWaited: false };
+        const times = { heldUntil, dueAt: heldUntil, hasWaited: false, deadlineMs: Infinity };
         batch = { key, work, handler, size: isSuspect ? 1 : size, members: new Set(), ...times };
         newest.set(key, batch);
         waiting.add(batch);
       }
       batch.dueAt = Math.min(batch.dueAt, heldUntil - waitMsOf(record));
+      batch.deadlineMs = Math.min(
+        batch.deadlineMs,
+        (spec.attemptDeadlineSeconds ?? Infinity) * 1000,
+      );
       batch.members.add(execution);
       execution.batch = batch;
       worker.slotless += 1;

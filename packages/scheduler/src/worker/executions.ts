@@ -183,7 +183,8 @@ function vacate(execution: ActiveExecution, ending: AttemptEnding): void {
   // A ready batch goes before a successor.
   worker.batches.advance();
   const hasSuccessors = queue.successors.jobs.length > 0;
-  const isCovering = hasSuccessors && !catchesUp && mayHandOver(execution, ending);
+  const hasOwnSlot = execution.batch === undefined && !catchesUp;
+  const isCovering = hasSuccessors && hasOwnSlot && mayHandOver(execution, ending);
   if (hasSuccessors && !isCovering) releaseSuccessors(worker, queue);
   const successor = isCovering ? takeSuccessor(worker, queue) : undefined;
   execution.stage = "storing";

@@ -92,7 +92,7 @@ async function startOrRelease(worker: WorkerState, suspect: ClaimedJob): Promise
   if (!(await startSuspect(worker, suspect))) await undoClaims(worker, [], [suspect]);
 }
 
-/** Fails the expired Jobs, and gives back the others without counting an attempt. */
+/** Fails the expired Jobs, and releases the others without counting an attempt. */
 export async function undoClaims(
   worker: WorkerState,
   expired: readonly PendingEvent[],

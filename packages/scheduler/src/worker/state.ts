@@ -112,6 +112,8 @@ export interface Batch extends Pick<BatchOptions, "size" | "handler"> {
   dueAt: number;
   /** Since when it lacks only a slot. */
   readyAt?: number;
+  /** The shortest `attemptDeadlineSeconds` of its Jobs, which runs while it waits. */
+  deadlineMs: number;
   /** Whether it could not start right after the claim of its first Job. */
   hasWaited: boolean;
   /** Set when its members are invoked. */

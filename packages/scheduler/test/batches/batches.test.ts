@@ -160,3 +160,10 @@ it.each<[object, RegExp]>([
   for (const given of [a, defineWork(a as never)])
     expect(() => createTestScheduler({ now, work: { a: given as never } })).toThrow(message);
 });
+
+it("a rejection in the list of Promise.allSettled fails its Job", async () => {
+  const send = ({ input }: BatchContext) =>
+    input === 1 ? Promise.reject(new Error("no")) : "sent";
+  const { outcomes } = await run((jobs) => Promise.allSettled(jobs.map(send)));
+  expect(outcomes[1]).toBe("attempt 2 at 10");
+});

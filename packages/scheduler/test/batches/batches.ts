@@ -207,6 +207,15 @@ export function batchesContract(name: string, storeAt: StoreAt): void {
       for (const id of ["j0", "j12"]) expect((await scheduler.waitFor(id)).result).toBe(1);
     });
 
+    it("loses no attempt of a Job that waits for a slot behind other batches", async () => {
+      const { a } = recorded({ waitSeconds: 0, handler: () => sleep(200) });
+      const { scheduler, has } = await start({ a });
+      await scheduler.enqueueMany(
+        jobsOf(10, (i) => ({ group: `g${i}`, attemptDeadlineSeconds: 1.5 })),
+      );
+      await has("succeeded", 10);
+    });
+
     it("gives a ready batch to other workers while ordinary Jobs keep every slot", async () => {
       const [store, { open, opened }] = [shared(), gate()];
       const [own, other] = [recorded({ waitSeconds: 1 }), recorded({ waitSeconds: 1 })];

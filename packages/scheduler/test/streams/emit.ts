@@ -6,6 +6,8 @@ import { itemsOf } from "../../src/model/stream.ts";
 import type { StoreAt } from "../contracts/flow.ts";
 import { DAY, type Handler, jobOn, manySteps } from "../workflows/workers.ts";
 
+const fail = () => Promise.reject(new Error("down"));
+
 export function emitContract(name: string, storeAt: StoreAt): void {
   /** Runs the Job, and each time that it stops sends it a message and lets an hour pass. */
   async function streamOf(handler: Handler, fields: object = {}) {
@@ -79,6 +81,17 @@ export function emitContract(name: string, storeAt: StoreAt): void {
         await emit("paid");
       });
       expect(lines).toEqual([":failed", ":paid"]);
+    });
+
+    it("does not repeat a value that was emitted beside a step that has failed", async () => {
+      const { lines } = await streamOf(async ({ emit, step, attempt }) => {
+        const emitted = Promise.withResolvers<void>();
+        const slow = step("slow", () => emitted.promise.then(() => attempt > 1 || fail()));
+        await setTimeout(20);
+        await emit("working").then(emitted.resolve);
+        await slow;
+      });
+      expect(lines).toEqual([":working"]);
     });
 
     it("stores a value for each snooze", async () => {

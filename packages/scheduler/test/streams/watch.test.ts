@@ -46,6 +46,27 @@ it.each([false, true])(
   },
 );
 
+it("complete commits the values that were emitted just before its transaction", async () => {
+  const file = newFile();
+  const a = async ({ emit, complete }: HandlerContext) => {
+    for (let i = 0; i < 50; i += 1) await emit(i);
+    using transaction = new DatabaseSync(file, { timeout: 5_000 });
+    transaction.exec("begin immediate");
+    await complete({ transaction });
+    transaction.exec("commit");
+  };
+  const problems: unknown[] = [];
+  const work = { a: { handler: a, onError: (attempt: unknown) => problems.push(attempt) } };
+  const scheduler = createScheduler({ store: sqliteStore(file), work, onEvent() {} });
+  onTestFinished(() => scheduler.stop());
+  const { id } = await scheduler.enqueue({ work: "a" });
+  const entries = Array.fromAsync(scheduler.watch(id));
+  await scheduler.runDue();
+  const seen = (await entries).map((one) => ("value" in one ? one.value : one.type));
+  expect(seen).toEqual([...Array(50).keys(), "end"]);
+  expect([(await scheduler.job(id))?.status, problems]).toEqual(["succeeded", []]);
+});
+
 it("the schemas of a contract type emit and the entries of watch", () => {
   const chat = defineWork({ stream: z.object({ text: z.string() }), progress: z.number() });
   defineWork({

@@ -12,6 +12,7 @@ import type { JobRecord, JobWrite } from "../../model/records.ts";
 import type { WorkSpec } from "../../model/spec.ts";
 import type { WorkerRuntime } from "../../runtime/context.ts";
 import type { RateLimit } from "./rate-limit.ts";
+import type { StoredBatch } from "./stream-writer.ts";
 
 /**
  * How far an execution has come. It passes through the stages in this order, and may skip some:
@@ -99,8 +100,8 @@ export interface Steps extends Pick<HandlerContext, "children" | "receive" | "pa
   hold(): Promise<never>;
   /** Whether a step is running, or its result is being stored. */
   isWorking(): boolean;
-  /** Stores the values that have been emitted. Undefined if none is left to store. */
-  flushStream(): Promise<void> | undefined;
+  /** The batches of the stream that are left to store. Undefined if nothing was emitted. */
+  unsavedStream(): Promise<readonly StoredBatch[]> | undefined;
   /** Whether the Job is about to wait. */
   isSuspended(): boolean;
   /** Whether the running code has already run before the Job's last wait. */

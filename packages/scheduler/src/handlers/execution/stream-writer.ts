@@ -2,7 +2,12 @@
 // `model/stream.ts`. Only the worker with the Job's lease can write, so it numbers the items.
 
 import { realTimers } from "../../model/real-timers.ts";
-import { batchNameOf, type StreamBatch, type StreamSource } from "../../model/stream.ts";
+import {
+  BATCH_PREFIX,
+  batchNameOf,
+  type StreamBatch,
+  type StreamSource,
+} from "../../model/stream.ts";
 import type { JobDataEntry } from "../../stores/job-data.ts";
 
 const MAX_BATCH_BYTES = 256 * 1024;
@@ -21,15 +26,16 @@ export interface StreamWriter {
   unsavedBytes(): number;
   /** Adds an encoded value, or "null" for a reset. Items of one source share that object. */
   add(source: StreamSource, json: string): void;
+  /** The batches that are not known to be stored. Nothing is added to them any more. */
+  unsaved(): readonly StoredBatch[];
   /** Stores what has been added so far. After an error, a later call tries again. */
   flush(): Promise<void>;
 }
 
 /** Stores a batch, whose items have these sources. It may be called again for the same batch. */
-export type SaveBatch = (
-  batch: Pick<JobDataEntry, "kind" | "name" | "value">,
-  sources: readonly StreamSource[],
-) => Promise<void>;
+export type SaveBatch = (batch: StoredBatch, sources: readonly StreamSource[]) => Promise<void>;
+
+export type StoredBatch = Omit<JobDataEntry, "at">;
 
 interface Run {
   readonly source: StreamSource;
@@ -58,15 +64,12 @@ export function streamWriter(stored: StreamEnd, save: SaveBatch): StreamWriter {
   let nextWriteAt = -Infinity;
   const end = (): StreamEnd => batches.at(-1)?.end ?? saved;
   const writeOldest = async (): Promise<void> => {
-    const batch = Object.assign(batches[0] as Batch, { isSealed: true });
+    const batch = batches[0] as Batch;
     realTimers.clearTimeout(timer);
     timer = undefined;
     nextWriteAt = Math.max(nextWriteAt, realTimers.now() - RATE.burstMs) + RATE.intervalMs;
     const sources = batch.runs.map(({ source }) => source);
-    await save(
-      { kind: "stream", name: batchNameOf(batch.end.count), value: jsonOf(batch) },
-      sources,
-    );
+    await save(seal(batch), sources);
     saved = batch.end;
     batches.shift();
   };
@@ -103,16 +106,20 @@ export function streamWriter(stored: StreamEnd, save: SaveBatch): StreamWriter {
       batch.end = { count: batch.end.count + 1, bytes };
       writeSoon();
     },
+    unsaved: () => batches.map(seal),
     async flush() {
       for (const { count } = end(); saved.count < count;) await write();
     },
   };
 }
 
-/** The `StreamBatch`, without parsing its items again. */
-function jsonOf({ runs, end }: Batch): string {
-  const texts = runs.map(({ source, items }) =>
-    JSON.stringify({ ...source, items: [] }).replace(/\[\]\}$/, () => `[${items}]}`),
-  );
-  return `{"bytes":${end.bytes},"runs":[${texts}]}`;
+/** Closes a batch, and returns it as a `StreamBatch`, without parsing its items again. */
+function seal(batch: Batch): StoredBatch {
+  batch.isSealed = true;
+  const runs = batch.runs.map(({ source: { step, key }, items }) => {
+    const names = JSON.stringify({ step, key }).slice(1, -1);
+    return `{${names}${names && ","}"items":[${items}]}`;
+  });
+  const value = `${BATCH_PREFIX}${batch.end.bytes},"runs":[${runs}]}`;
+  return { kind: "stream", name: batchNameOf(batch.end.count), value };
 }

@@ -6,7 +6,7 @@
 // - A stretch that an earlier execution has completed emits nothing.
 // - Any other stretch skips the values that it repeats, and starts with a reset if one differs.
 
-import { PermanentError, typeError } from "../../errors/errors.ts";
+import { PermanentError } from "../../errors/errors.ts";
 import { isInHandler } from "../../model/handler-frame.ts";
 import { emitName } from "../../model/journal-entries.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
@@ -41,8 +41,8 @@ interface Source {
   readonly shown: StreamSource;
   /** The name of its mark in the journal. */
   readonly mark: string;
-  /** For a stretch that an earlier execution may have run: the outcome that it follows. */
-  readonly replays?: number | undefined;
+  /** Whether it is a stretch that an earlier execution may have run. */
+  readonly mayRepeat: boolean;
   /** The values that the stretch has stored earlier, of which it has repeated the first `count`. */
   earlier?: { readonly values: readonly string[]; count: number };
   hasEmitted?: true;
@@ -70,14 +70,13 @@ export function emitterOf(state: StepsState, loadJournal: () => Promise<Journal>
     writer = streamWriter(end, saverOf(execution, journal, marks));
     return writer;
   };
-  const sourceOf = (shown: StreamSource, id: string, replays?: number): Source =>
-    sources.getOrInsertComputed(id, () => ({ shown, mark: emitName(id), replays }));
+  const sourceOf = (shown: StreamSource, id: string, mayRepeat = false): Source =>
+    sources.getOrInsertComputed(id, () => ({ shown, mark: emitName(id), mayRepeat }));
   const ofStep = ({ name, key, stored }: Operation): Source =>
     sourceOf({ step: name, key }, stored);
   const add = async (journal: Journal, source: Source, json: string): Promise<void> => {
-    if (source.replays !== undefined && hasGoneOnAfter(state, source.replays)) return;
     const own = writer ?? (await open(journal));
-    if (source.replays !== undefined && !source.hasEmitted)
+    if (source.mayRepeat && !source.hasEmitted)
       source.earlier ??= { values: await earlierValues(execution, journal, source), count: 0 };
     const { values = [], count = 0 } = source.earlier ?? {};
     if (source.earlier && values[count] === json) {
@@ -103,11 +102,16 @@ export function emitterOf(state: StepsState, loadJournal: () => Promise<Journal>
       try {
         const region = emittingRegion(state);
         if (region && isAbandoned(state, region)) return Promise.resolve();
-        const source = region
-          ? ofStep(region.operation as Operation)
-          : sourceOf(...stretchOf(state));
+        const stretch = region ? undefined : stretchOf(state);
+        const source = stretch
+          ? sourceOf({ key: stretch.key }, `\n${stretch.key}`, stretch.mayRepeat)
+          : ofStep(region?.operation as Operation);
         const json = encode(execution, value);
-        return inNeutralContext(() => inOrder((journal) => add(journal, source, json)).catch(fail));
+        const addIfNew = async (journal: Journal): Promise<void> => {
+          if (!stretch?.isReplay || !hasGoneOnAfter(state, stretch.order))
+            await add(journal, source, json);
+        };
+        return inNeutralContext(() => inOrder(addIfNew).catch(fail));
       } catch (error) {
         return Promise.try(fail, error);
       }
@@ -120,8 +124,10 @@ export function emitterOf(state: StepsState, loadJournal: () => Promise<Journal>
       };
       void handled(inOrder(reset));
     },
+    unsaved: () => last.then(() => writer?.unsaved() ?? []),
     flush() {
-      if (waiting === 0 && !writer?.unsavedBytes()) return undefined;
+      // `complete` has stored the rest in its transaction, or else the attempt fails.
+      if (execution.completing || (waiting === 0 && !writer?.unsavedBytes())) return undefined;
       return inNeutralContext(() => last.then(() => writer?.flush()));
     },
   };
@@ -132,7 +138,7 @@ function encode(execution: Execution, value: unknown): string {
   const parsed = parseNow(execution, "stream", value);
   const json = encodeOrRefuse(parsed, { maxBytes: MAX_STREAM_VALUE_BYTES });
   if (typeof json === "string") return json;
-  throw typeError("invalidArgument", `emit cannot store its value: ${describeRefusal(json)}`);
+  throw new PermanentError(`emit cannot store its value: ${describeRefusal(json)}`);
 }
 
 function tooLarge(): Error {
@@ -155,17 +161,17 @@ const isAbandoned = (state: StepsState, region: Region): boolean =>
   region.isRetried === true ||
   (region.hasTimeout === true && !pendingOf(state, "running").some((one) => one.region === region));
 
-/** The stretch that is running. After a snooze it is a new one, as `snoozes` has changed. */
-function stretchOf({ execution, loop, outcomes }: StepsState): [StreamSource, string, number?] {
+/**
+ * The stretch that is running, which follows the outcome `order`. After a snooze it is a new one,
+ * as `snoozes` has changed. `isReplay` is false for what may be the callback of a running step.
+ */
+function stretchOf({ execution, loop, outcomes }: StepsState) {
   const order = loop.last?.position?.order ?? 0;
   const snoozes = stateOf(execution).job.snooze?.count ?? 0;
   const key = order + snoozes === 0 ? undefined : `${order}.${snoozes}`;
-  const mayRepeat = loop.last?.isReplayed ?? loop.last === undefined;
-  // A name has no control character, so no step has this id.
-  const id = `\n${key}`;
-  return mayRepeat && (loop.isReacting || outcomes.counts.running === 0)
-    ? [{ key }, id, order]
-    : [{ key }, id];
+  const mayRepeat = loop.last === undefined || loop.last.isReplayed === true;
+  const isReplay = mayRepeat && (loop.isReacting === true || outcomes.counts.running === 0);
+  return { order, key, mayRepeat, isReplay };
 }
 
 /** The stored values of a stretch since its last reset. */

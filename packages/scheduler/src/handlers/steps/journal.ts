@@ -21,7 +21,7 @@ import type { JobDataEntry } from "../../stores/job-data.ts";
 import { type AwaitedFacts, type JournalRow, MAX_ROW_OUTCOME_BYTES } from "../../stores/waits.ts";
 import { entryWriterOf } from "../execution/entry-writes.ts";
 import { fatal, leaseLost } from "../execution/errors.ts";
-import { type Execution, isFirstClaim, type Steps, stateOf } from "../execution/execution.ts";
+import { type Execution, isFirstClaim, stateOf } from "../execution/execution.ts";
 import { duringOutage } from "../execution/outage.ts";
 import { takeJournal } from "./job-cache.ts";
 import { addRow, emptyJournal, entryIn, type StoredJournal } from "./stored-journal.ts";
@@ -174,7 +174,7 @@ export function operationJournalOf(
   {
     flushStream,
     ...failures
-  }: Pick<OperationJournal, "isFinal" | "repeat"> & Pick<Steps, "flushStream">,
+  }: Pick<OperationJournal, "isFinal" | "repeat"> & { flushStream(): Promise<void> | undefined },
 ): OperationJournal {
   const afterStream = (save: () => Promise<void>): Promise<void> =>
     flushStream()?.then(save) ?? save();

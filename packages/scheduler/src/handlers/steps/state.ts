@@ -4,6 +4,7 @@ import { isInStep } from "../../model/handler-frame.ts";
 import type { Origin, Position } from "../../model/journal-entries.ts";
 import type { ReceivedOutcome, Thrown } from "../../model/received-outcomes.ts";
 import { type Execution, isInterruption, type Unmet } from "../execution/execution.ts";
+import type { StoredBatch } from "../execution/stream-writer.ts";
 import { awaitsOperation, useOf } from "./awaits.ts";
 import type { ChildWaits } from "./children.ts";
 import type { Failures } from "./failures.ts";
@@ -154,6 +155,8 @@ export interface Emitter {
   restart(step: Operation): void;
   /** Stores all that has been emitted. Undefined if nothing is left to store. */
   flush(): Promise<void> | undefined;
+  /** The batches that are left to store, once every call of `emit` has settled. */
+  unsaved(): Promise<readonly StoredBatch[]>;
 }
 
 /**

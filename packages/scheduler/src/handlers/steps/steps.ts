@@ -102,7 +102,7 @@ export function createSteps(execution: Execution, dropHandler: StepsState["dropH
     receive: (name, options) => issue(state, name, () => receiveOperation(receiver, name, options)),
     patched: (name, options) => issue(state, name, () => patchOperation(state, name, options)),
     emit: (value) => emitterIn(state).emit(value),
-    flushStream: () => state.emitter?.flush(),
+    unsavedStream: () => state.emitter?.unsaved(),
     hold() {
       state.outcomes.signal ??= signalOf(state.execution);
       return skipCall(state);

@@ -1,3 +1,4 @@
+import { BATCH_PREFIX } from "../../model/stream.ts";
 import type { Columns } from "../database.ts";
 import { type JobDataEntry, LARGE_ENTRY_BYTES, MAX_LISTED_VALUES } from "../job-data.ts";
 import { parentMayRunSql } from "../needed-outcomes.ts";
@@ -49,7 +50,7 @@ export function dependentMayRun(row: string, jobs: string, data: string): string
 /** The size of the stream of the Job `j`, with which the JSON of its newest batch begins. */
 export function streamBytes(data: string): string {
   return `coalesce((
-    select cast(rtrim(substr(d.value, ${'{"bytes":'.length + 1}, 9), ',"runs:[{') as bigint)
+    select cast(rtrim(substr(d.value, ${BATCH_PREFIX.length + 1}, 9), ',"runs:[{') as bigint)
     from ${data} d
     where d.namespace = j.namespace and d.id = j.id and d.created_at = j.created_at
       and d.kind = 'stream'

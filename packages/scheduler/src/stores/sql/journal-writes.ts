@@ -73,7 +73,9 @@ export function waitWriteMethods(
   return {
     watch: (job, entries) =>
       execAll([[sql.watch, versionOf(job)], write(job, entries)]).then(hasApplied),
-    async writeEntries(job, entries) {
+    async writeEntries(job, entries, transaction) {
+      if (transaction !== undefined)
+        return hasApplied([await database.within(transaction)(...write(job, entries))]);
       const results = await execAll([write(job, entries)]);
       announceEmitted(database, results.flat());
       return hasApplied(results);
