@@ -77,7 +77,11 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
     "[]",
   ),
   "child-wakes-no-parent": inScheduler("jobs/notices", 'wait.kind === "children"', "false"),
-  "message-wakes-no-job": inScheduler("model/waits", "names.includes(wait.name)", "false"),
+  "message-wakes-no-job": inScheduler(
+    "model/waits",
+    "sent.some((message) => endsWait(message, wait))",
+    "false",
+  ),
   "children-outlive-parent": inScheduler("jobs/notices", 'withCause("ended")', "[]"),
   "child-outcome-is-lost": inScheduler(
     "handlers/steps/children",

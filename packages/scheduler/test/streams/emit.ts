@@ -61,6 +61,7 @@ export function emitContract(name: string, storeAt: StoreAt): void {
 
     it.each([
       ["the same values adds only the rest", "abcd", ":a,:b,:c,:d"],
+      ["fewer values voids the rest", "a", ":a,:b,:reset,:a"],
       ["other values starts with a reset", "axy", ":a,:b,:reset,:a,:x,:y"],
     ])("outside steps, a retry with %s", async (_, second, expected) => {
       const { lines } = await streamOf(async ({ emit, attempt }) => {

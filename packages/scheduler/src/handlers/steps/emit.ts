@@ -124,6 +124,16 @@ export function emitterOf(state: StepsState, loadJournal: () => Promise<Journal>
       };
       void handled(inOrder(reset));
     },
+    finish() {
+      const resetShorter = async (): Promise<void> => {
+        for (const { shown, earlier } of sources.values()) {
+          if (earlier === undefined || earlier.count === earlier.values.length) continue;
+          for (const item of [RESET, ...earlier.values.slice(0, earlier.count)])
+            writer?.add(shown, item);
+        }
+      };
+      void handled(inOrder(resetShorter));
+    },
     unsaved: () => last.then(() => writer?.unsaved() ?? []),
     flush() {
       // `complete` has stored the rest in its transaction, or else the attempt fails.

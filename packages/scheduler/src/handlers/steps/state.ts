@@ -153,6 +153,8 @@ export interface Emitter {
   emit(value: unknown): Promise<void>;
   /** Adds a reset if this step has emitted before. */
   restart(step: Operation): void;
+  /** Called when the handler has succeeded. Voids the earlier values that it has not repeated. */
+  finish(): void;
   /** Stores all that has been emitted. Undefined if nothing is left to store. */
   flush(): Promise<void> | undefined;
   /** The batches that are left to store, once every call of `emit` has settled. */

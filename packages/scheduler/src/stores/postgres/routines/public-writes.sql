@@ -175,7 +175,7 @@ begin
 end $$;
 
 -- Deletes the Job with this id if it has expired, and returns whether it did. A schedule's run,
--- and a Job that a parent, a dependent or an undoing may read, are left to retention.
+-- and a Job that its parent or its undoing may read, are left to retention.
 create or replace function mesh.remove_expired(job_namespace text, job_id text)
 returns boolean language plpgsql :pinned_plans as $$
 declare
@@ -186,7 +186,8 @@ begin
   where c.namespace = job_namespace and c.id = job_id and c.status not in ('pending', 'running')
     and c.wake_at <= now_ms and not :is_kept_by_period
     and c.lease_expires_at is null and c.remote_state is null and c.schedule_uid is null
-    and :parent_may_run is not true and :dependent_may_run is not true
+    and :parent_may_run is not true
+    and (strpos(c.history, '"undo":{') > 0 and :dependent_may_run) is not true
   returning json_build_array(json_build_object('namespace', c.namespace, 'id', c.id,
     'status', replace(c.status, 'failed', 'expired'))) into removed;
   if not found then
