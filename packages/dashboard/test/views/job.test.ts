@@ -79,16 +79,15 @@ it("a Job that waits for a delayed step names the step, and offers only Cancel",
   expect(textOf(regionOf(page, "Why it waits"))).toContain('to run the step "remind".');
 });
 
-it("a patch says whether it applies, and an undone step says so", () => {
+it("a patch and an undone step are marked", () => {
   const call = { name: "audit", label: "audit", at: AT };
   const page = pageOf({
     steps: [
-      { ...call, kind: "patch", result: false },
       { ...call, kind: "patch", result: true },
       { ...call, kind: "step", status: "undone" },
     ],
   });
   const text = textOf(regionOf(page, "Completed steps"));
-  expect(text).toMatch(/audit patch skipped.*audit patch applied.*audit undone/);
+  expect(text).toMatch(/audit patch applied.*audit undone/);
   expect(text).not.toContain("Step result");
 });

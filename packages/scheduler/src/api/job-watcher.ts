@@ -54,20 +54,20 @@ export interface JobWatcher {
 
 /** A scheduler's subscribers share one loop, which ends with the last. */
 export function jobWatcher(): JobWatcher {
-  let watch: Watch | undefined;
+  let current: Subscribers | undefined;
   return {
     subscribe(runtime, subscriber) {
-      watch ??= startWatch(runtime, () => {
-        watch = undefined;
+      current ??= startWatching(runtime, () => {
+        current = undefined;
       });
-      const own = watch;
+      const own = current;
       own.add(subscriber);
       return { recheck: () => own.add(subscriber), leave: () => own.remove(subscriber) };
     },
   };
 }
 
-interface Watch {
+interface Subscribers {
   add(subscriber: Waiter | Reader): void;
   remove(subscriber: Waiter | Reader): void;
 }
@@ -83,7 +83,7 @@ interface WatchedJob {
   cancelRecheck?: Cancel;
 }
 
-function startWatch(runtime: Runtime, onStop: () => void): Watch {
+function startWatching(runtime: Runtime, onStop: () => void): Subscribers {
   const { store } = runtime;
   const { flags, isListening, onOwn, onRemote } = store.jobChanges;
   const jobs = new Map<string, WatchedJob>();
@@ -151,7 +151,7 @@ function startWatch(runtime: Runtime, onStop: () => void): Watch {
     const finished = open
       ? awaited.filter(({ key }) => !open.get(keyText(key))?.isUnfinished)
       : await finishedAmong(store, awaited);
-    await Promise.all([tellWaiters(store, finished), tellReaders(store, asked)]);
+    await Promise.all([notifyWaiters(store, finished), notifyReaders(store, asked)]);
     for (const { onRead } of waiters) onRead();
   };
   const pass = async (): Promise<Instant> => {
@@ -167,7 +167,7 @@ function startWatch(runtime: Runtime, onStop: () => void): Watch {
     if (isFull) isPollDue = false;
     try {
       await Promise.all([
-        tellWaiters(store, announced),
+        notifyWaiters(store, announced),
         // A crash of the server can lose a flag.
         asked.length > 0 && check(asked, isFull && isListening() && asked.some(canWait)),
       ]);
@@ -233,7 +233,7 @@ async function finishedAmong(
 }
 
 /** Loads the Jobs, and tells the waiters of those that have finished or do not exist. */
-async function tellWaiters(store: InternalStore, jobs: readonly WatchedJob[]): Promise<void> {
+async function notifyWaiters(store: InternalStore, jobs: readonly WatchedJob[]): Promise<void> {
   const awaited = jobs.filter((job) => job.waiters.size > 0);
   if (awaited.length === 0) return;
   // A waiter that is added during the read may be for a new Job with the same id.
@@ -251,7 +251,7 @@ async function tellWaiters(store: InternalStore, jobs: readonly WatchedJob[]): P
 }
 
 /** Tells the readers whose streams have changed since their last check. */
-async function tellReaders(store: InternalStore, jobs: readonly WatchedJob[]): Promise<void> {
+async function notifyReaders(store: InternalStore, jobs: readonly WatchedJob[]): Promise<void> {
   const read = jobs.filter((job) => job.readers.size > 0);
   if (read.length === 0) return;
   const digests = await store.streams.digests(keysOf(read));
