@@ -11,7 +11,7 @@ const LATENCY_MS = 0.3;
 /** Keeps rounding from swapping two notifications. */
 const ORDER_MS = 0.001;
 /** The methods that send nothing, or that cannot cross a network. */
-const LOCAL = /^(now|clock\..*|ends\.(on|is).*|transactions\.(bind|track))$/;
+const LOCAL = /^(now|clock\..*|jobChanges\.(on|is).*|transactions\.(bind|track))$/;
 const TOPICS: readonly Topic[] = ["jobs", "schedules", "changes", "events", "output"];
 
 /** What is wrong with the network of one machine. Times are on the timeline. */

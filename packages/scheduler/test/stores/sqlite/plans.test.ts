@@ -95,7 +95,7 @@ it.each(DELETE.map((text, i) => [i, text] as const))("deletion %i scans no table
 });
 
 it("progress seeks the data of each Job", () => {
-  expect(planOf(statements.progress)).toMatch(/SEARCH mesh_job_data .*\(namespace=\? AND id=\?/);
+  expect(planOf(statements.progress)).toMatch(/SEARCH d .*\(namespace=\? AND id=\? .*name=\?/);
 });
 
 it.each([
