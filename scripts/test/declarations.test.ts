@@ -35,9 +35,10 @@ declare function field<T, K extends string>(of: T, name: K):
   T extends unknown ? (K extends keyof T ? T[K] : never) : never;
 declare function item<T>(of: T):
   T extends Iterable<infer Item> | AsyncIterable<infer Item> ? Item : T[keyof T];
-declare function result<T, N extends 0 | 1 | 2>(of: T, signature: N): T extends {
+declare function result<T, N extends 0 | 1 | 2 | 3>(of: T, signature: N): T extends {
+  (...values: any): infer D;
   (...values: any): infer C; (...values: any): infer B; (...values: any): infer A;
-} ? Awaited<[A, B, C][N]> : never;
+} ? Awaited<[A, B, C, D][N]> : never;
 declare function instance<T>(of: T): T extends abstract new (...values: any) => infer R ? R : never;
 `;
 

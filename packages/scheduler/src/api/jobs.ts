@@ -72,13 +72,13 @@ type TypedJob<D> = Omit<JobDetails & JobReports, "result" | "progress"> & {
 type TypedJobOf<W, D> = TypedJob<0 extends 1 & D ? unknown : D extends keyof W ? W[D] : D>;
 
 /** The options of `job`. */
-interface JobOptions extends InNamespace {
+type JobOptions = InNamespace & {
   /**
    * With `false`, the steps are not read, so a long Job is as cheap to poll as a short one.
    * `children` then counts only the children that are still stored.
    */
   readonly steps?: boolean | undefined;
-}
+};
 
 /** The scheduler's methods for Jobs. */
 export interface JobCalls<W extends WorkByName> {
