@@ -122,18 +122,19 @@ it.each(["cut", "silenceNew"] as const)(
   "a Job whose lease ends during an outage runs again, and keeps its steps: %s",
   async (fault) => {
     const seen: string[] = [];
-    const handler = async ({ step, signal }: HandlerContext) => {
+    const handler = async ({ step }: HandlerContext) => {
       await step("first", () => void seen.push("first"));
       await step("second", () => {
         if (seen.push("second") > 2) return;
         proxy.silence();
         proxy[fault]();
-      }).catch((error) => {
-        seen.push(signal.reason.code);
-        throw error;
       });
     };
-    const { proxy, worker, producer, outcomes } = await setUp({ handler }, {}, 4);
+    // A lost lease drops the handler, which only its middleware sees.
+    const noteEnd = ({ signal }: { signal: AbortSignal }, next: () => Promise<unknown>) =>
+      next().catch(() => void seen.push(signal.reason.code));
+    const work = { handler: { handler, middleware: [noteEnd] } };
+    const { proxy, worker, producer, outcomes } = await setUp(work, {}, 4);
     await producer.enqueue({ work: "handler" });
     await worker.start();
     await waitUntil(() => seen.length === 3, "the end of the lease");
